@@ -89,6 +89,10 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
         $"curl -L 127.0.0.1:{port}/colour  # …\"value\":\"{port}\"}}",
         $"curl localhost:{port}/  # …\"node1\":[\"node1\",2380,\"localhost\",8080]…",
         $"kvorum status --endpoints localhost:{port}",
+
+        // A sidecar shares the node's network, where the other nodes' loopback URLs do not work.
+        $"nsenter -n -t $(docker inspect -f {{{{.State.Pid}}}} $(docker ps -q -f name=node{port - 8079})) "
+            + $"curl -L localhost:{port}/colour  # {{\"ok\":true,…}}",
     });
 
     private static string WithPodman(string line) =>

@@ -15,7 +15,7 @@ public sealed class AdvertisedUrlTests
     {
         var closed = FreePorts.Block(3);
         using var cluster = Start((node, i) => $"http://127.0.0.1:{closed + i},{node.ClientUrl}");
-        var (leader, follower) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
+        var (leader, follower) = (await ConnectedLeaderAsync(cluster), await cluster.FollowerAsync());
 
         using var client = new KvorumClient(follower.ClientUrl);
         Assert.All(await client.ListMembersAsync(Cancel), member => Assert.Equal(2, member.ClientUrls.Count));
@@ -36,7 +36,7 @@ public sealed class AdvertisedUrlTests
     {
         var closed = FreePorts.Block(3);
         using var cluster = Start((_, i) => $"http://127.0.0.1:{closed + i}");
-        var (leader, forwarded) = (await cluster.LeaderAsync(), await cluster.FollowerAsync());
+        var (leader, forwarded) = (await ConnectedLeaderAsync(cluster), await cluster.FollowerAsync());
         Assert.Equal(forwarded.ClientUrl, await SetAsync(forwarded));
 
         var nodes = await StatusAsync(forwarded, exitCode: 0);
@@ -59,8 +59,12 @@ public sealed class AdvertisedUrlTests
     {
         var closed = FreePorts.Block(1);
         using var cluster = Start((node, i) => i == 2 ? $"http://127.0.0.1:{closed}" : node.ClientUrl);
-        await cluster.LeaderAsync();
+        await ConnectedLeaderAsync(cluster);
         Assert.Equal("unreachable", $"{(await StatusAsync(cluster.Nodes[0], exitCode: 1))["n3"]["health"]}");
+        Assert.Contains("unreachable", await RunAsync(cluster.Nodes[0], 0, "shell", "nodes\n"));
+        using var both = await KvorumProcess.RunAsync(
+            ["status", "--endpoints", $"{cluster.Nodes[0].ClientUrl},{cluster.Nodes[1].ClientUrl}"]);
+        Assert.Equal(1, both.ExitCode);
     }
 
     private static Cluster Start(Func<ClusterNode, int, string> advertised)
@@ -73,6 +77,20 @@ public sealed class AdvertisedUrlTests
         }
 
         return cluster;
+    }
+
+    /// <summary>The leader, once every node is connected to the others and can get their status.</summary>
+    private static async Task<ClusterNode> ConnectedLeaderAsync(Cluster cluster)
+    {
+        await cluster.LeaderAsync();
+        foreach (var node in cluster.Nodes)
+        {
+            await Wait.UntilAsync($"the connections of {node.Name}", Wait.Usual, async () =>
+                (await GetAsync(node, "/v1/nodes"))["nodes"] is JsonArray { Count: 3 } nodes
+                && nodes.All(report => !$"{report?["connected"]}".Contains("false")));
+        }
+
+        return await cluster.LeaderAsync();
     }
 
     /// <summary>Writes through the short form, following redirects. Returns the URL that served the write.</summary>

@@ -23,14 +23,14 @@ internal static class MemberUrls
     /// <summary>The first successful response in the order of the URLs, or else the first URL's failure.</summary>
     /// <param name="urls">The password must be safe to send to at least one of them.</param>
     public static async Task<T> AskAsync<T>(
-        KvorumClientOptions options, MemberReport member, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask,
-        Predicate<T> isSuccess, CancellationToken cancel)
+        KvorumClientOptions options, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask, Predicate<T> isSuccess,
+        CancellationToken cancel)
     {
         var safest = options.SafeAmong(urls);
         var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
 
-        // A member that runs but is not at its loopback URL is on another machine, or in another container.
-        if (isSuccess(first) || !member.IsConnected || options.SafeAmong([.. urls.Except(safest)]) is not [_, ..] rest)
+        // A member that is not at its loopback URL may be on another machine, or in another container.
+        if (isSuccess(first) || options.SafeAmong([.. urls.Except(safest)]) is not [_, ..] rest)
         {
             return first;
         }

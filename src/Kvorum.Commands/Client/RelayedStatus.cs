@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Kvorum.Client;
 using Kvorum.Server;
+using Kvorum.Server.Dashboard;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
@@ -12,16 +13,15 @@ internal static class RelayedStatus
     public static async Task<ClusterView> AddAsync(
         ClusterView view, KvorumClient client, TimeSpan timeout, CancellationToken cancel)
     {
-        // If any advertised URL works from here, one that does not is that member's fault.
         NodeReport[] discovered = [.. view.Nodes.Skip(view.GivenCount)];
-        if (discovered.Any(node => node.Problem is null)
+        if (discovered.Any(node => node.Problem is null) || ReachesAdvertisedUrls(view)
             || discovered.Select(view.PeerOf).FirstOrDefault(peer => peer is not null) is not { Endpoint: { } url } via)
         {
             return view;
         }
 
-        var attempt = await client.SendToAsync(url, RestRequest.Get("/v1/nodes"), timeout, cancel)
-            .ConfigureAwait(false);
+        var limit = timeout + DashboardLimits.SilenceMax; // The node waits that long for a member that hangs.
+        var attempt = await client.SendToAsync(url, RestRequest.Get("/v1/nodes"), limit, cancel).ConfigureAwait(false);
         var reports = attempt.Answer is { IsSuccess: true } answer ? Parse(answer.Body) : [];
         return view with { Nodes = [.. view.Nodes.Take(view.GivenCount), .. discovered.Select(Relayed)] };
 
@@ -33,6 +33,18 @@ internal static class RelayedStatus
                     Via = new(via.Name, node.Problem ?? ""),
                 }
                 : node;
+    }
+
+    /// <summary>
+    /// Whether this machine is on the members' network, so that a URL that fails is that member's fault. A single
+    /// loopback URL proves nothing, because a forwarded port may have the same number.
+    /// </summary>
+    private static bool ReachesAdvertisedUrls(ClusterView view)
+    {
+        var advertised = CallerUrls.Parse(view.Membership?.Members.SelectMany(member => member.ClientUrls) ?? []);
+        return view.Answered.Select(node => node.Endpoint).OfType<Uri>()
+            .Where(used => advertised.Count(url => CallerUrls.AreSame(url, used)) == 1)
+            .ToArray() is not ([] or [{ IsLoopback: true }]);
     }
 
     private static IReadOnlyList<NodeReport> Parse(byte[] body)

@@ -222,6 +222,7 @@ internal static class StatusCommand
             json["rollback_possible"] = report.RequiredVersion < report.SupportedVersion;
         }
 
-        return json.WithOptional("via", report.Via?.Member).WithOptional("problem", report.Problem);
+        return json.WithOptional("via", report.Via?.Member)
+            .WithOptional("problem", report.Problem ?? report.Via?.Problem);
     }
 }

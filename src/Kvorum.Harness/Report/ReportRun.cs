@@ -73,12 +73,13 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
                 + "'kvorum up --lab --nodes 5', or list its nodes with --endpoints.");
         }
 
-        if (nodes.FirstOrDefault(node => node.Problem is not null) is { } silent)
+        if (Array.FindAll(nodes, node => node.Problem is not null) is [var first, ..] silent)
         {
+            var problems = silent.Select(node => $"{node.Title} does not respond: {view.ProblemOf(node)}");
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"The report needs every node, but {silent.Title} does not respond: {silent.Problem}. 'kvorum lab "
-                + "heal' restarts nodes that the lab stopped.", silent.Causes);
+                $"The report needs every node, but {string.Join("; ", problems)}. 'kvorum lab heal' restarts nodes "
+                + "that the lab stopped.", first.Causes);
         }
 
         return nodes.Length >= NodesMin ? nodes : throw new CommandFailedException(

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using Kvorum.Node;
 using Microsoft.AspNetCore.Http;
@@ -51,6 +52,13 @@ internal sealed class MemberDirectory(
             return null;
         }
 
+        // Inside a container, the loopback URLs that the other containers publish on the host lead nowhere.
+        if (used.IsLoopback && request.HttpContext.Connection.LocalIpAddress is { } local && IPAddress.IsLoopback(local)
+            && !IsOnLoopback(node))
+        {
+            return null;
+        }
+
         Uri[] own = [.. _options.AdvertiseClientUrls];
         var url = node == Self.Node
             ? Array.Find(own, url => CallerUrls.AreSame(url, used))
@@ -64,7 +72,7 @@ internal sealed class MemberDirectory(
     /// </summary>
     public string? ClientUrlBetweenNodes(ulong node)
     {
-        var isLocal = PeerUrlOf(node) is { } peer && OptionCheck.IsLoopback(peer);
+        var isLocal = IsOnLoopback(node);
         return Array.Find(CallerUrls.Parse(ClientUrlsOf(node)), url => url.IsLoopback == isLocal) is { } found
             ? MemberUrl.Stored(found)
             : ClientUrlOf(node);
@@ -102,6 +110,8 @@ internal sealed class MemberDirectory(
         Addresses().FirstOrDefault(address => address.PeerUrl == peerUrl);
 
     private IEnumerable<MemberAddress> Addresses() => Status.Members.Select(member => AddressOf(member));
+
+    private bool IsOnLoopback(ulong node) => PeerUrlOf(node) is { } peer && OptionCheck.IsLoopback(peer);
 
     private static bool IsHttp(string url) => url.StartsWith("http", StringComparison.OrdinalIgnoreCase);
 
