@@ -135,7 +135,7 @@ public sealed class ClientCommandTests
     [InlineData("member", "add", "n 4", "--peer-url", "http://127.0.0.1:1")]
     [InlineData("member", "add", "n4", "--peer-url", "127.0.0.1:1")]
     [InlineData("member", "remove", "n4", "--wait-timeout", "long")]
-    [InlineData("member", "remove", "n4", "--wait-timeout", "60")]
+    [InlineData("member", "remove", "n4", "--wait-timeout", "1:30")]
     [InlineData("leader", "move", "n1", "n2")]
     [InlineData("status", "--output", "xml")]
     [InlineData("doctor", "--output", "xml")]

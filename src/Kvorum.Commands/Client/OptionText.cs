@@ -18,7 +18,7 @@ internal static class OptionText
         }
     }
 
-    /// <summary>Requires a unit: a bare number means seconds in etcdctl and milliseconds in etcd's settings.</summary>
+    /// <summary>A bare number counts seconds.</summary>
     public static TimeSpan Duration(string name, string text, long millisecondsMin, long millisecondsMax) =>
-        Read(name, text, _ => Amount.Duration(text, millisecondsMin, millisecondsMax, needsUnit: true));
+        Read(name, text, _ => Amount.CommandDuration(text, millisecondsMin, millisecondsMax));
 }

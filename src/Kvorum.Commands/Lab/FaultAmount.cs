@@ -15,9 +15,10 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
     private const long BytesPerSecondMin = 100;
     private const long BytesPerSecondMax = 1_000_000_000;
 
+    /// <summary>Needs a unit: a latency of 50 is unlikely to mean seconds.</summary>
     public static readonly FaultAmount Time = new(
         "TIME", "Such as 200ms or 1s.",
-        text => OptionText.Duration("TIME", text, 1, MinuteMilliseconds).TotalMilliseconds);
+        text => Amount.Duration(text, 1, MinuteMilliseconds, needsUnit: true).TotalMilliseconds);
 
     public static readonly FaultAmount Share = new(
         "SHARE", "Such as 30% or 0.3.",

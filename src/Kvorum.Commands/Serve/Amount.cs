@@ -35,6 +35,13 @@ internal static class Amount
             text, needsUnit ? null : 1, millisecondsMin, millisecondsMax,
             $"milliseconds from {millisecondsMin} to {millisecondsMax}, or a duration such as 500ms or 5s");
 
+    /// <summary>A duration in a command's option; a bare number counts seconds, as in a lease's TTL.</summary>
+    public static TimeSpan CommandDuration(string text, long millisecondsMin, long millisecondsMax) => Time(
+        text, Quantity.Second, millisecondsMin, millisecondsMax,
+        FormattableString.Invariant(
+            $"seconds from {millisecondsMin / Quantity.Second} to {millisecondsMax / Quantity.Second}")
+        + ", or a duration such as 5s or 2m");
+
     /// <summary>How much history is kept; a bare number counts hours, as in etcd.</summary>
     public static TimeSpan Retention(string text) => Time(
         text, Quantity.Hour, 0, RetentionMax, "hours, or a duration such as 7d, 30m or 1h30m, at most 10 years");

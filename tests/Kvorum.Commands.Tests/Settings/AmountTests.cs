@@ -62,6 +62,8 @@ public sealed class AmountTests
         Assert.Equal(TimeSpan.FromMinutes(90), KvorumClientOptions.Parse("a:1;Timeout=1h30m").Timeout);
         Assert.Equal(TimeSpan.FromMinutes(5), KvorumClientOptions.Parse("a:1;Timeout=5M").Timeout);
         Assert.Equal(TimeSpan.FromSeconds(1.5), OptionText.Duration("--timeout", "1.5s", 1, 10_000));
+        Assert.Equal(TimeSpan.FromMinutes(10), OptionText.Duration("--ttl", "600", 1_000, 3_600_000));
+        Assert.Throws<UsageException>(() => FaultAmount.Time.Of("50"));
         Assert.Equal(1536, FaultAmount.BytesPerSecond.Of("1.5Ki/s"));
         Assert.Equal(90, CommandLine.Root().Parse("lease grant 1m30s").GetValue<long>("TTL"));
         Assert.Equal(120, CommandLine.Root().Parse("verify cluster --minutes 2h").GetValue<long?>("--minutes"));
