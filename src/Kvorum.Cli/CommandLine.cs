@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Help;
-using System.CommandLine.Invocation;
 using Kvorum.Cli.Completion;
 using Kvorum.Client;
 using Kvorum.Commands;
@@ -94,23 +93,21 @@ internal static class CommandLine
             return ExitCode.Usage;
         }
 
-        args = EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
+        var (root, typed) = (Root(), args);
+        if (isNamedEtcd || !CommandPath.FollowsFlags(root, args))
+        {
+            args = EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
+        }
+
         var isJson = JsonFailure.IsWanted(args, Environment.GetEnvironmentVariable);
         Action<string> report = isJson ? message => JsonFailure.Write(message, []) : Report;
-        var root = Root();
-        ShowExamplesInHelp(root);
-        // Values may start with '@' or '-o': no response files, and no value joined to a short option.
-        var parsing = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
-        var parsed = OutputFormat.WithShortForm(root.Parse(args.Length == 0 ? ["--help"] : args, parsing), args);
-        if (parsed.Errors.Count > 0 && parsed.Action is not HelpAction and not HelpWithExamples)
-        {
-            return ReportUsage(parsed, report);
-        }
+        UseHelpPage(root);
 
         // The commands watch signals themselves: serve and up need longer than a fixed time to stop well.
         var invocation = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
         try
         {
+            var parsed = CommandParser.Parse(root, args, typed, Report);
             return await parsed.InvokeAsync(invocation).ConfigureAwait(false);
         }
         catch (UsageException e)
@@ -157,9 +154,8 @@ internal static class CommandLine
         command.SetAction(parsed =>
         {
             var (root, words) = (parsed.RootCommandResult.Command, parsed.GetValue(names) ?? []);
-            _ = words.Aggregate(root, (parent, word) =>
-                parent.Subcommands.FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word))
-                ?? throw new UsageException(UsageErrors.UnknownCommand(parent, word)));
+            _ = words.Index().Aggregate(root, (parent, word) => parent.Child(word.Item)
+                ?? throw new UsageException(CommandSuggestion.Unknown(parent, words[word.Index..])));
             return root.Parse([.. words, "--help"]).Invoke();
         });
         return command;
@@ -181,54 +177,12 @@ internal static class CommandLine
         }
     }
 
-    private static int ReportUsage(ParseResult parsed, Action<string> report)
+    private static void UseHelpPage(RootCommand root)
     {
-        foreach (var message in UsageErrors.Of(parsed))
-        {
-            report(message);
-        }
-
-        var path = Help.PathOf(parsed.CommandResult.Command);
-        report($"Try '{path} --help'.");
-        return ExitCode.Usage;
-    }
-
-    private static void ShowExamplesInHelp(RootCommand root)
-    {
-        foreach (var option in root.Options)
-        {
-            if (option is HelpOption { Action: HelpAction inner } help)
-            {
-                help.Action = new HelpWithExamples(inner);
-                help.Aliases.Remove("/h"); // They would be good keys.
-                help.Aliases.Remove("/?");
-                help.Aliases.Remove("-?");
-            }
-        }
-    }
-
-    /// <summary>The usual help, followed by the examples and exit codes of the command.</summary>
-    private sealed class HelpWithExamples(HelpAction inner) : SynchronousCommandLineAction
-    {
-        public override bool ClearsParseErrors => true;
-
-        public override int Invoke(ParseResult parseResult)
-        {
-            var result = inner.Invoke(parseResult);
-            var output = parseResult.InvocationConfiguration.Output;
-            if (Help.ExamplesOf(parseResult.CommandResult.Command) is [_, ..] examples)
-            {
-                output.WriteLine("Examples:");
-                foreach (var example in examples)
-                {
-                    output.WriteLine($"  {example.ReplaceLineEndings(Environment.NewLine + "  ")}");
-                }
-
-                output.WriteLine();
-            }
-
-            output.WriteLine(Help.ExitCodes);
-            return result;
-        }
+        var help = root.Options.OfType<HelpOption>().Single();
+        help.Action = new HelpPage();
+        help.Aliases.Remove("/h"); // They would be good keys.
+        help.Aliases.Remove("/?");
+        help.Aliases.Remove("-?");
     }
 }

@@ -3,14 +3,14 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Cli;
 
-/// <summary>What --help prints below the options.</summary>
+/// <summary>The usage lines, examples and exit codes of --help.</summary>
 internal static partial class Help
 {
     public const string ExitCodes = """
         Exit codes:
-          0  success                     4  unavailable: no endpoint could serve the request; nothing changed
-          1  failed or rejected          5  outcome unknown: the write may have been applied
-          2  invalid usage or setting   70  the node stopped on a fatal error, or a bug
+          0  success                        4  unavailable; nothing changed
+          1  failed or rejected             5  unknown: the write may have been applied
+          2  invalid usage or setting      70  a node's fatal error, or a bug
           3  key, lease or quota not found
         """;
 
@@ -24,7 +24,8 @@ internal static partial class Help
         KVORUM_LOG_LEVEL=debug kvorum up  # nodes inherit the environment
         kvorum put greeting hello
         kvorum put picture - < picture.png
-        kvorum put greeting hello --endpoints http://127.0.0.1:2379,http://127.0.0.1:2389
+        kvorum put greeting hello \
+          --endpoints http://127.0.0.1:2379,http://127.0.0.1:2389
         kvorum put greeting hello --endpoints https://n1.example:2379 --cacert ca.crt
         kvorum put here yes --lease $(kvorum lease grant 60)
         kvorum get greeting
@@ -37,27 +38,34 @@ internal static partial class Help
         kvorum config --config-file cluster.yaml --name n1 --output json
         kvorum serve  # a single-node cluster in ./default.kvorum
         kvorum serve --name n1 --data-dir n1 \
-          --listen-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:2380 \
-          --initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400
+          --listen-client-urls http://127.0.0.1:2379 \
+          --listen-peer-urls http://127.0.0.1:2380 \
+          --initial-cluster \
+          n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400
         kvorum serve --config-file cluster.yaml --name n1  # one file for all nodes
         KVORUM_NAME=n1 kvorum serve --config-file n1.json
         kvorum serve --name n4 --listen-client-urls http://127.0.0.1:2409 \
-          --listen-peer-urls http://127.0.0.1:2410 --join http://127.0.0.1:2379  # join a running cluster
-        kvorum serve --listen-client-urls https://0.0.0.0:2379 --cert-file n1.crt --key-file n1.key  # over TLS
+          --listen-peer-urls http://127.0.0.1:2410 \
+          --join http://127.0.0.1:2379  # join a running cluster
+        kvorum serve --listen-client-urls https://0.0.0.0:2379 --cert-file n1.crt \
+          --key-file n1.key  # over TLS
         kvorum import backup.db  # a single-node cluster in ./default.kvorum
-        kvorum import backup.db --name n1 --data-dir n1 --listen-peer-urls http://127.0.0.1:2380 \
-          --initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400
+        kvorum import backup.db --name n1 --data-dir n1 \
+          --listen-peer-urls http://127.0.0.1:2380 \
+          --initial-cluster \
+          n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400
         kvorum import backup.db --config-file n1.json
         kvorum append pets dog
         echo -n parrot | kvorum append pets -
         kvorum del greeting
         kvorum status
-        kvorum status --endpoints http://127.0.0.1:2379,http://127.0.0.1:2389,http://127.0.0.1:2399
+        kvorum status --endpoints 127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399
         kvorum status --output json
         kvorum bench
         kvorum bench --op range --clients 1000 --seconds 10 --output json
         kvorum bench --start-up 1000000  # memory per key and restart time
-        kvorum bench --endpoints http://127.0.0.1:2379,http://127.0.0.1:2389 --op mixed --clients 200
+        kvorum bench --endpoints http://127.0.0.1:2379,http://127.0.0.1:2389 \
+          --op mixed --clients 200
         kvorum shell
         printf 'insert a 1\nget a\n' | kvorum shell
         kvorum check consistency
@@ -87,7 +95,8 @@ internal static partial class Help
         kvorum auth status
         kvorum auth reset-root --data-dir kvorum-data/n1
         kvorum user add alice
-        kvorum user add alice --new-password-file alice.txt --user root --password-file root.txt
+        kvorum user add alice --new-password-file alice.txt --user root \
+          --password-file root.txt
         kvorum user delete alice
         kvorum user delete alice --revoke-leases
         kvorum user get alice
@@ -104,19 +113,20 @@ internal static partial class Help
         kvorum quota set prefix shop/ --bytes 512MiB --keys 100000
         kvorum quota set prefix shop/ --keys none  # keeps the limit on bytes
         kvorum quota set user alice --leases 1000 --requests-per-second 500
-        kvorum quota set default --watchers 10000  # for each user without its own limit
+        kvorum quota set default --watchers 10000  # for users without their own
         kvorum quota list
         kvorum quota remove prefix shop/
         kvorum usage
         kvorum usage shop/ --by prefix --limit 50
         kvorum usage --by user --output json
-        kvorum migrate --from http://etcd1:2379,http://etcd2:2379 --endpoints http://n1:2379
+        kvorum migrate --from http://etcd1:2379,http://etcd2:2379 \
+          --endpoints http://n1:2379
         kvorum migrate cut-over --from http://etcd1:2379 --endpoints http://n1:2379
         kvorum migrate status
         kvorum upgrade status
         kvorum upgrade finalize
         kvorum lock reports  # held until Ctrl-C
-        kvorum lock reports -- sh -c 'echo "$KVORUM_LOCK_KEY, token $KVORUM_LOCK_TOKEN"'
+        kvorum lock reports -- sh -c 'echo "$KVORUM_LOCK_KEY $KVORUM_LOCK_TOKEN"'
         kvorum lock reports --wait 5s -- date
         kvorum elect scheduler host-7  # leads until Ctrl-C, once elected
         kvorum elect scheduler --listen
@@ -134,20 +144,22 @@ internal static partial class Help
         kvorum verify mutants --mutants 1-24  # needs a build with -p:Mutants=true
         kvorum watch greeting
         kvorum watch settings/ --prefix --from 1 --output json
-        kvorum txn <<< $'mod("seat") = "0"\n\nput seat Ada\n\nget seat\n'  # create if absent
-        kvorum txn <<< '{"then": [{"put": {"key": "a", "value": "1"}}, {"get": {"prefix": ""}}]}'
+        kvorum txn <<< $'mod("seat") = "0"\n\nput seat Ada\n\nget seat\n'  # if absent
+        kvorum txn <<< '{"then": [{"put": {"key": "a", "value": "1"}},
+          {"get": {"prefix": ""}}]}'
         kvorum lease grant 60
         kvorum lease list
         kvorum lease revoke 694d8b1c0a2f3e11
         kvorum lease show 694d8b1c0a2f3e11
         kvorum lease keep-alive 694d8b1c0a2f3e11
-        kvorum compact $(kvorum put now yes --output json | jq .revision)  # discard all history
+        kvorum compact $(kvorum put now yes -o json | jq .revision)  # all history
         kvorum snapshot save backup.db
         kvorum snapshot inspect backup.db
         kvorum snapshot save - | gzip > backup.db.gz
         kvorum snapshot inspect backup.db --output json
         kvorum snapshot restore backup.db  # a single-node cluster in ./default.kvorum
-        kvorum snapshot restore backup.db --bump-revision 0  # keep revisions and history
+        kvorum snapshot restore backup.db \
+          --bump-revision 0  # keep revisions and history
         kvorum snapshot restore backup.db --config-file n1.json
         kvorum snapshot restore /mnt/archive --at 14:30 --config-file n1.json
         kvorum backup list /mnt/archive
@@ -180,8 +192,9 @@ internal static partial class Help
         kvorum lab export raft-course
         kvorum lab report
         kvorum lab report my-report --only 5,8
-        kvorum lab report --partition-with ./partition.sh --reconnect-with ./reconnect.sh \
-          --stop-with ./stop.sh --start-with ./start.sh --endpoints http://localhost:8080
+        kvorum lab report --partition-with ./partition.sh \
+          --reconnect-with ./reconnect.sh --stop-with ./stop.sh \
+          --start-with ./start.sh --endpoints http://localhost:8080
         kvorum lab failing-disk n1
         kvorum lab full-disk n1 --for 30s
         kvorum lab campaign n1
@@ -198,6 +211,16 @@ internal static partial class Help
     public static string PathOf(Command command) =>
         command.Parents.OfType<Command>().FirstOrDefault() is { } up ? $"{PathOf(up)} {command.Name}" : "kvorum";
 
+    public static string UsageOf(Command command) => PathOf(command) + ArgumentsOf(command);
+
+    /// <summary>Such as " NAME [COMMAND...]".</summary>
+    public static string ArgumentsOf(Command command) => string.Concat(
+        from argument in command.Arguments
+        let name = argument.Arity.MaximumNumberOfValues > 1 ? $"{argument.Name}..." : argument.Name
+        select argument.Arity.MinimumNumberOfValues == 0 ? $" [{name}]" : $" {name}");
+
+    public static IEnumerable<Command> ChildrenOf(Command command) => command.Subcommands.Where(child => !child.Hidden);
+
     /// <summary>False for a group, which only has subcommands.</summary>
     public static bool IsRunnable(Command command) => command.Subcommands.Count == 0 || command.Action is not null;
 
@@ -206,9 +229,7 @@ internal static partial class Help
         ? [.. Separator().Split(Examples)
             .Where(example => $"{example} ".Contains($"{PathOf(command)} ", StringComparison.Ordinal))
             .OrderBy(example => !example.StartsWith(PathOf(command), StringComparison.Ordinal))]
-        : [.. command.Subcommands
-            .Where(child => command is not RootCommand || child.Name is "up" or "put" or "get")
-            .SelectMany(child => ExamplesOf(child).Take(1))];
+        : [.. command.Subcommands.SelectMany(child => ExamplesOf(child).Take(1))];
 
     [GeneratedRegex(@"\r?\n(?! )")]
     private static partial Regex Separator();

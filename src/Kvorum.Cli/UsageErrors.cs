@@ -12,52 +12,22 @@ internal static class UsageErrors
     public static IEnumerable<string> Of(ParseResult parsed)
     {
         var command = parsed.CommandResult.Command;
-        if (command.Subcommands.Count > 0)
-        {
-            return [UnknownCommand(command, parsed.UnmatchedTokens is [var first, ..] ? first : null)];
-        }
-
-        var beforeCommand = parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken);
-        if (beforeCommand.FirstOrDefault(token => token.Value.StartsWith('-')) is { } early)
-        {
-            return [UnknownCommand(command, early.Value)];
-        }
-
         var values = parsed.CommandResult.Children.OfType<ArgumentResult>()
             .SelectMany(argument => argument.Tokens).Select(token => token.Value).ToArray();
-
-        // The parser takes an unknown option for a value, and then complains about the value that follows it.
-        var option = parsed.Tokens.TakeWhile(token => token.Type is not TokenType.DoubleDash)
-            .Select(token => token.Value)
-            .FirstOrDefault(word => word is ['-', '-', ..] or ['-', >= 'A']
-                && (values.Contains(word) || parsed.UnmatchedTokens.Contains(word)));
-        if (option is not null)
-        {
-            var names = command.Options.Where(one => !one.Hidden).Select(one => one.Name);
-            var name = option.Split('=')[0]; // The rest may be a password.
-            return [$"Unknown option {TypedText.Quote(name)}.{Suggestion.For(name, names)}"];
-        }
-
         return parsed.UnmatchedTokens.Count > 0
             ? TooMany(command, values, parsed.UnmatchedTokens)
             : parsed.Errors.Select(error => Reword(command, error)).Distinct();
     }
 
-    public static string UnknownCommand(Command parent, string? typed)
-    {
-        var names = parent.Subcommands.Where(child => !child.Hidden).Select(child => child.Name).ToArray();
-        return typed switch
-        {
-            null => $"Expected a command: {Choices(names)}.",
-            ['-', ..] => $"Expected a command before {TypedText.Quote(typed.Split('=')[0])}: options follow it."
-                + Suggestion.For(typed, ["--help", "--version"]),
-            _ => $"Unknown command {TypedText.Quote(typed)}.{Suggestion.For(typed, names)}",
-        };
-    }
+    public static UsageException Refusal(Command command, params string[] problems) =>
+        new(string.Join(Environment.NewLine, problems.Append($"Try '{Help.PathOf(command)} --help'.")));
+
+    public static string Choices(string[] names) =>
+        names is [_, .., var last] ? $"{string.Join(", ", names[..^1])} or {last}" : string.Concat(names);
 
     private static IEnumerable<string> TooMany(Command command, string[] values, IReadOnlyList<string> extra)
     {
-        yield return $"Unexpected argument {TypedText.Quote(extra[0])}. Usage: {Usage(command)}";
+        yield return $"Unexpected argument {TypedText.Quote(extra[0])}. Usage: {Help.UsageOf(command)}";
         if (command.Arguments is [.., { Name: "VALUE" or "ITEM" or "KEY" }] && values is [.. var before, var last])
         {
             string[] words = [.. before, string.Join(' ', [last, .. extra])];
@@ -85,16 +55,10 @@ internal static class UsageErrors
 
         return (symbol, error.SymbolResult?.Tokens.Count) switch
         {
-            (Argument, 0) => $"{symbol.Name} is missing. Usage: {Usage(command)}",
+            (Argument, 0) => $"{symbol.Name} is missing. Usage: {Help.UsageOf(command)}",
             (Option option, 0) when error.SymbolResult is not OptionResult { IdentifierToken: null } =>
                 $"{option.Name} needs a value: {option.Name} {option.HelpName ?? "VALUE"}",
             _ => error.Message,
         };
     }
-
-    private static string Usage(Command command) => Help.PathOf(command) + string.Concat(command.Arguments.Select(
-        argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
-
-    private static string Choices(string[] names) =>
-        names is [_, .., var last] ? $"{string.Join(", ", names[..^1])} or {last}" : string.Concat(names);
 }

@@ -98,8 +98,7 @@ public sealed partial class CommandPageTests
 
     private static string Name(Command command) => Help.PathOf(command)["kvorum ".Length..];
 
-    private static string Usage(Command command) => Name(command) + string.Concat(command.Arguments.Select(
-        argument => argument.Arity.MinimumNumberOfValues == 0 ? $" [{argument.Name}]" : $" {argument.Name}"));
+    private static string Usage(Command command) => Name(command) + Help.ArgumentsOf(command);
 
     private static string Usage(Option option) =>
         Cell($"{string.Join(", ", option.Aliases.Append(option.Name))} {option.HelpName}".TrimEnd());

@@ -13,7 +13,6 @@ public sealed class LockVerbTests
     [InlineData("holder", false, true)]
     [InlineData("help", false, true)]
     [InlineData("LIST", false, true)]
-    [InlineData("--list", false, true)]
     [InlineData("reports", false, false)]
     [InlineData("status ./no-such-program.sh", false, false)]
     [InlineData("list no-such-program", false, false)]

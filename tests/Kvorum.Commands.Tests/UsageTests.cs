@@ -1,4 +1,5 @@
 using Kvorum.Cli;
+using Kvorum.Commands.Client;
 using Kvorum.Commands.Shell;
 using Spectre.Console;
 
@@ -15,7 +16,34 @@ public sealed class UsageTests
     [InlineData("lease grnt 5", "Unknown command 'grnt'. Did you mean 'grant'?")]
     [InlineData("xyzzy", "Unknown command 'xyzzy'.")]
     [InlineData("leader", "Expected a command: show or move.")]
-    [InlineData("--user=root:secret get a", "Expected a command before '--user': options follow it.")]
+    [InlineData(
+        "--limit=1 ls", "Expected a command before '--limit': only connection options and --output may precede it.")]
+    [InlineData("member prune n2 --dryrun", "Unknown option '--dryrun'. Did you mean '--dry-run'?")]
+    [InlineData("member prune n2 \u2014dry-run", "Unknown option '\u2014dry-run'. Did you mean '--dry-run'?")]
+    [InlineData("member prune n2 --dry-run=no", "--dry-run: expected true, false or no value.")]
+    [InlineData("elect a -l", "Unknown option '-l'. Did you mean '--listen'?")]
+    [InlineData("put a -ttl=5", "Unknown option '-ttl'. Did you mean '--ttl'?")]
+    [InlineData("put a --tll=5", "Unknown option '--tll'. Did you mean '--ttl'?")]
+    [InlineData("lock a --tll 5 -- date", "Unknown option '--tll'. Did you mean '--ttl'?")]
+    [InlineData("ls --json", "Unknown option '--json'. Did you mean '--output json'?")]
+    [InlineData("ls --keys-only", "Unknown option '--keys-only'. It belongs to another command.")]
+    [InlineData("ls --prefix=app/", "Unknown option '--prefix'. PREFIX is an argument: kvorum ls [PREFIX]")]
+    [InlineData("watch a --rev 5", "Unknown option '--rev'. Did you mean '--from'?")]
+    [InlineData("up --data-dir --lab", "--data-dir needs a value, but is followed by '--lab'.")]
+    [InlineData("--endpoint a:1 get a", "Unknown option '--endpoint'. Did you mean '--endpoints'?")]
+    [InlineData("--nmae n1", "Unknown option '--nmae'. Did you mean '--name'?")]
+    [InlineData("start", "Unknown command 'start'. Did you mean 'up' or 'serve'?")]
+    [InlineData("restore --help", "Unknown command 'restore'. Did you mean 'snapshot restore'?")]
+    [InlineData("rm a", "Unknown command 'rm'. Did you mean 'del'?")]
+    [InlineData("list", "Unknown command 'list'. Did you mean 'ls'?")]
+    [InlineData("KEYS *", "Unknown command 'KEYS'. Did you mean 'ls'?")]
+    [InlineData("member ls", "Unknown command 'ls'. Did you mean 'list'?")]
+    [InlineData("user rm a", "Unknown command 'rm'. Did you mean 'delete'?")]
+    [InlineData("kv get a", "Unknown command 'kv'. Did you mean 'get'?")]
+    [InlineData("endpoint health", "Unknown command 'endpoint'. Did you mean 'health'?")]
+    [InlineData("snapshot status f", "Unknown command 'status'. Did you mean 'inspect'?")]
+    [InlineData("lease timetolive 1", "Unknown command 'timetolive'. Did you mean 'lease show'?")]
+    [InlineData("operator raft list-peers", "Unknown command 'operator'. Did you mean 'member list'?")]
     [InlineData("get --prefx a", "Unknown option '--prefx'. Did you mean '--prefix'?")]
     [InlineData("get a --keys_only", "Unknown option '--keys_only'. Did you mean '--keys-only'?")]
     [InlineData("get a --usr=root:secret", "Unknown option '--usr'. Did you mean '--user'?")]
@@ -29,8 +57,21 @@ public sealed class UsageTests
         "put a hello big world",
         "Unexpected argument 'big'. Usage: kvorum put KEY VALUE|"
             + "Quote text that contains spaces: kvorum put a 'hello big world'")]
-    public void A_mistake_is_named(string line, string expected) =>
-        Assert.Equal(expected.Split('|'), UsageErrors.Of(CommandLine.Root().Parse(line)));
+    public void A_mistake_is_named(string line, string expected)
+    {
+        var words = line.Split(' ');
+        var refusal = Assert.Throws<UsageException>(
+            () => CommandParser.Parse(CommandLine.Root(), words, words, warning => Assert.Fail(warning)));
+        Assert.StartsWith($"{expected}|", refusal.Message.ReplaceLineEndings("|"));
+    }
+
+    [Theory]
+    [InlineData("app/", "For all keys with this prefix: get app/ --prefix")]
+    [InlineData("my app*", "For all keys with this prefix: get 'my app' --prefix")]
+    [InlineData("app", null)]
+    [InlineData("*", null)]
+    public void A_missing_key_that_looks_like_a_prefix_gets_a_hint(string key, string? hint) =>
+        Assert.Equal(hint, KeyCalls.PrefixHint("get", key));
 
     [Theory]
     [InlineData(200, "NAME  ID        VALUE|n1    12345678  漢字 and words|n2              x|")]

@@ -1,4 +1,5 @@
 using Kvorum.Client;
+using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
 
@@ -15,7 +16,14 @@ internal static class KeyCalls
     public static KeyRange RangeOf(string key, bool isPrefix) =>
         isPrefix ? KeyRange.Prefix(key) : KeyRange.Of(Required(key));
 
-    public static CommandFailedException NotFound() => new(ExitCode.NotFound, "The key does not exist.");
+    public static CommandFailedException NotFound(string? hint = null) =>
+        new(ExitCode.NotFound, $"The key does not exist. {hint}".TrimEnd());
+
+    /// <summary>For a missing key that is written like a directory or a pattern; null for any other.</summary>
+    public static string? PrefixHint(string command, string key) =>
+        key is [.., '/' or ':' or '*'] && key.TrimEnd('*') is [_, ..] prefix
+            ? $"For all keys with this prefix: {command} {TypedText.ShellWord(prefix)} --prefix"
+            : null;
 
     /// <summary>Ends the command unless the node did as asked.</summary>
     public static void Demand(RestResponse answer)

@@ -27,7 +27,8 @@ internal static class DelCommand
             var deleted = done.Steps[0].DeletedCount;
             if (deleted == 0)
             {
-                throw KeyCalls.NotFound();
+                throw KeyCalls.NotFound(
+                    isPrefix ? null : KeyCalls.PrefixHint("kvorum del", parsed.GetRequiredValue(key)));
             }
 
             OutputFormat.PrintDone(

@@ -53,7 +53,7 @@ internal static class GetCommand
             }
 
             var item = await cluster.GetAsync(range.From, options, cancel).ConfigureAwait(false)
-                ?? throw KeyCalls.NotFound();
+                ?? throw KeyCalls.NotFound(KeyCalls.PrefixHint("kvorum get", parsed.GetRequiredValue(key)));
             if (format == OutputFormat.Json)
             {
                 Console.WriteLine(OutputFormat.Document(KeyJson.Of(item)));

@@ -16,7 +16,7 @@ internal static class LockVerbs
     {
         var isDeliberate = command.Length > 0 || parsed.Tokens.Any(token => token.Type is TokenType.DoubleDash
             || token is { Type: TokenType.Option, Value: "--ttl" or "--wait" });
-        if (isDeliberate || !Questions.Contains(name.TrimStart('-'), StringComparer.OrdinalIgnoreCase))
+        if (isDeliberate || !Questions.Contains(name, StringComparer.OrdinalIgnoreCase))
         {
             return false;
         }

@@ -16,7 +16,7 @@ internal static class PruneCommand
     {
         var names = new Argument<string[]>("NAME")
         {
-            Description = "The members to remove; other names are skipped.",
+            Description = "The members to remove; other names are reported and skipped.",
             Arity = ArgumentArity.OneOrMore,
         };
         var dryRun = new Option<bool>("--dry-run")
@@ -31,6 +31,15 @@ internal static class PruneCommand
                 [.. parsed.GetRequiredValue(names).Select(name => OptionText.Read(names.Name, name, SettingText.Name))];
             var (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
             var (removed, isDryRun) = (Plan(report, unwanted), parsed.GetValue(dryRun));
+
+            // Not an error: a repeated run, and the Helm chart, name nodes that are already gone.
+            string[] skipped = [.. unwanted.Except(removed)];
+            if (skipped.Length > 0)
+            {
+                await Console.Error.WriteLineAsync($"Skipping names that are not members: {ListOf(skipped)}.")
+                    .ConfigureAwait(false);
+            }
+
             for (var done = 0; !isDryRun && done < removed.Length; done++)
             {
                 report = await RemoveAsync(calls, removed, done, cancel).ConfigureAwait(false);
@@ -39,7 +48,7 @@ internal static class PruneCommand
             OutputFormat.PrintDone(
                 parsed.Format(),
                 $"{(isDryRun ? "Would remove" : "Removed")} {ListOf(removed)}. Now: {ChangeText.Voters(report)}.",
-                new() { [isDryRun ? "would_remove" : "removed"] = removed.ToJson() });
+                new() { [isDryRun ? "would_remove" : "removed"] = removed.ToJson(), ["skipped"] = skipped.ToJson() });
             return ExitCode.Done;
         });
     }

@@ -26,18 +26,16 @@ internal static class OutputFormat
     }
 
     /// <summary>
-    /// Reads -o as --output, but only in a command line that is otherwise invalid: "-o" is also a valid key, value or
+    /// Replaces -o with --output. Only for a command line that is otherwise invalid: "-o" is also a valid key, value or
     /// argument of a locked command.
     /// </summary>
-    public static ParseResult WithShortForm(ParseResult parsed, string[] args)
+    public static string[] ExpandShortForm(Command command, string[] args)
     {
         var place = Array.FindLastIndex(
             [.. args.TakeWhile(word => word != "--")], static (string word) => word is "-o" or ['-', 'o', '=', ..]);
-        return place >= 0 && parsed.Errors.Count > 0
-            && parsed.CommandResult.Command.Options.Any(option => option.Name == "--output")
-                ? parsed.RootCommandResult.Command.Parse(
-                    [.. args[..place], $"--output{args[place][2..]}", .. args[(place + 1)..]], parsed.Configuration)
-                : parsed;
+        return place >= 0 && command.Options.Any(option => option.Name == "--output")
+            ? [.. args[..place], $"--output{args[place][2..]}", .. args[(place + 1)..]]
+            : args;
     }
 
     public static string Format(this ParseResult parsed) => parsed.GetRequiredValue<string>("--output");

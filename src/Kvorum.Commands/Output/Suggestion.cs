@@ -22,6 +22,10 @@ internal static class Suggestion
             .FirstOrDefault();
     }
 
+    /// <summary>Whether so many edits turn one into the other, ignoring case, dashes and underscores.</summary>
+    public static bool IsWithin(int edits, string typed, string name) => typed.Length <= TypedLengthMax
+        && Distance(Letters(typed.ToLowerInvariant()), Letters(name.ToLowerInvariant())) <= edits;
+
     private static string Letters(string name) => string.Concat(name.Where(letter => letter is not ('-' or '_')));
 
     private static bool SharePrefix(string word, string name) =>

@@ -22,7 +22,7 @@ internal static class ShellCommand
             using var cluster = new ShellCluster(client, parsed);
             var locks = new ShellLocks(cluster);
             await using var releasesLocks = locks.ConfigureAwait(false);
-            var run = new ShellRun(cluster, locks);
+            var run = new ShellRun(cluster, locks, parsed.RootCommandResult.Command);
             if (!ShellRun.HasTerminal)
             {
                 var encoding = OperatingSystem.IsWindows() ? WindowsConsole.Utf8 : Console.InputEncoding;

@@ -1,16 +1,17 @@
+using System.CommandLine;
 using System.Runtime.InteropServices;
 using Kvorum.Client;
 
 namespace Kvorum.Commands.Shell;
 
 /// <summary>The shell from its first line to its last: at a terminal, or with lines from a pipe or file.</summary>
-internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks)
+internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command root)
 {
     private const int CandidatesMax = 100;
 
     private static readonly TimeSpan CompletionMax = TimeSpan.FromSeconds(1);
 
-    private readonly ShellSession _session = new(cluster, locks);
+    private readonly ShellSession _session = new(cluster, locks, root);
 
     /// <summary>Lines are edited here, so the terminal must move its cursor when told to.</summary>
     public static bool HasTerminal =>

@@ -1,16 +1,17 @@
-using System.Globalization;
+using System.CommandLine;
 using System.Text;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
 using Kvorum.Commands.Doctor;
 using Kvorum.Commands.Keys;
+using Kvorum.Commands.Serve;
 using Kvorum.Commands.Transactions;
 using Spectre.Console;
 
 namespace Kvorum.Commands.Shell;
 
 /// <summary>Carries out the lines of a shell.</summary>
-internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
+internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Command root)
 {
     private const int DumpKeysUsual = 1_000;
     private const int DumpKeysMax = 100_000;
@@ -42,16 +43,10 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
             return Unknown(words[0].Text);
         }
 
-        var arguments = words.Skip(1).ToList();
-        var option = verb.TakeOption(arguments);
-        if (verb.Misfit(arguments.Count) is { } misfit)
-        {
-            return Refuse(misfit);
-        }
-
         try
         {
-            return await RunAsync(verb.Name, line, [.. arguments], option, cancel).ConfigureAwait(false);
+            var (arguments, option) = ShellArguments.Read(root, verb, [.. words.Skip(1)], Console.Error.WriteLine);
+            return await RunAsync(verb.Name, line, arguments, option, cancel).ConfigureAwait(false);
         }
         catch (UsageException e)
         {
@@ -86,7 +81,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
                 link => ShellLeases.RunAsync(link, [.. arguments.Select(word => word.Text)], cancel), cancel),
             "lock" => locks.LockAsync(arguments[0].Text, cancel),
             "unlock" => locks.UnlockAsync(arguments[0].Text),
-            "dump" => DumpAsync(arguments, cancel),
+            "dump" => DumpAsync(arguments.Length > 0 ? arguments[0].Text : "", option, cancel),
             "watch" => WatchAsync(arguments.Length > 0 ? arguments[0].Text : "", cancel),
             "nodes" => NodesAsync(cancel),
             "use" => UseAsync(arguments[0].Text, cancel),
@@ -108,6 +103,11 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
         KeyCalls.Required(key);
         var found = await cluster.CallAsync(link => link.GetAsync(key, cancel: cancel), cancel)
             .ConfigureAwait(false);
+        if (found is null && KeyCalls.PrefixHint("get", key) is { } hint)
+        {
+            await Console.Error.WriteLineAsync(Shown(hint)).ConfigureAwait(false);
+        }
+
         return found is null ? Missing(key) : Say($"Value \"{Shown(found.Value)}\" found in store");
     }
 
@@ -145,9 +145,11 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
             : Missing(key);
     }
 
-    private async Task<int> DumpAsync(CommandWord[] arguments, CancellationToken cancel)
+    private async Task<int> DumpAsync(string prefix, string? count, CancellationToken cancel)
     {
-        var (prefix, limit) = DumpOptions(arguments);
+        var limit = count is null
+            ? DumpKeysUsual
+            : OptionText.Read("--limit", count, text => Amount.Count(text, 1, DumpKeysMax));
         var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
         var list = new ListOptions { Limit = limit, SkipsCount = true, Consistency = ReadConsistency.Local };
         var copies = await Task.WhenAll(view.Answered.Select(async node =>
@@ -180,25 +182,6 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
         }
 
         return dump.Copies.Count == 0 ? ExitCode.Unavailable : missing.Length > 0 ? ExitCode.Failed : ExitCode.Done;
-    }
-
-    private static (string Prefix, long Limit) DumpOptions(CommandWord[] arguments)
-    {
-        const string Limit = "--limit";
-        var flag = Array.FindIndex(arguments, word => word is { Text: Limit, IsQuoted: false });
-        var others = arguments.Where((_, i) => flag < 0 || i < flag || i > flag + 1);
-        string[] prefixes = [.. others.Select(word => word.Text)];
-        if (prefixes.Length > 1)
-        {
-            throw new UsageException($"dump expected one PREFIX, got {prefixes.Length}.");
-        }
-
-        var text = flag < 0 ? null : flag + 1 < arguments.Length ? arguments[flag + 1].Text : "";
-        var limit = (long)DumpKeysUsual;
-        return text is null || (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out limit)
-            && limit is > 0 and <= DumpKeysMax)
-                ? (prefixes.FirstOrDefault() ?? "", limit)
-                : throw new UsageException($"{Limit}: expected a number from 1 to {DumpKeysMax}, found '{text}'.");
     }
 
     private static void Print(StoreDump dump)
@@ -307,9 +290,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks)
     }
 
     private static int Unknown(string name) => Refuse(
-        $"Unknown command '{Shown(name)}'."
-        + Suggestion.For(name, ShellVerb.All.SelectMany(verb => verb.Aliases.Prepend(verb.Name)))
-        + " 'help' lists the commands.");
+        $"Unknown command '{Shown(name)}'.{ShellVerb.SuggestionFor(name)} 'help' lists the commands.");
 
     private int Quit()
     {

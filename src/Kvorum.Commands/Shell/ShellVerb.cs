@@ -72,8 +72,9 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             Examples = ["lock reports"],
         },
         new("unlock", "NAME", 1, 1, "releases a lock of this shell") { Examples = ["unlock reports"] },
-        new("dump", "[PREFIX] [--limit N]", 0, 3, "shows every node's keys side by side and marks differences")
+        new("dump", "[PREFIX]", 0, 1, "shows every node's keys side by side and marks differences")
         {
+            Option = "--limit N",
             Completes = WordKind.Key,
             Notes = ["Reads the first N keys from each node's local copy."],
             Examples = ["dump", "dump user/", "dump --limit 20"],
@@ -127,6 +128,20 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
     public static ShellVerb? Find(string name) => Array.Find(Verbs, verb =>
         verb.Name.Equals(name, StringComparison.OrdinalIgnoreCase)
         || verb.Aliases.Contains(name, StringComparer.OrdinalIgnoreCase));
+
+    /// <summary>Suggests a command for a typo, or for a command of another tool.</summary>
+    public static string SuggestionFor(string name) => name.ToLowerInvariant() switch
+    {
+        "ls" or "list" or "keys" or "scan" => "get PREFIX --prefix",
+        "rm" or "remove" or "unlink" => "delete",
+        "create" or "write" => "put",
+        "cat" or "read" or "exists" => "get",
+        "rpush" => "append",
+        "multi" => "txn",
+        "subscribe" or "monitor" or "addwatch" => "watch",
+        "ps" or "info" or "ping" or "member" or "members" or "endpoint" => "nodes",
+        _ => Suggestion.Nearest(name, Verbs.SelectMany(verb => verb.Aliases.Prepend(verb.Name))),
+    } is { } meant ? $" Did you mean '{meant}'?" : "";
 
     /// <summary>Takes <see cref="Option"/> out. Words that are needed as arguments are never an option.</summary>
     /// <returns>The option's value, its name if it takes none, or null if it is absent.</returns>

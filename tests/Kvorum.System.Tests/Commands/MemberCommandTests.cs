@@ -64,6 +64,7 @@ public sealed class MemberCommandTests
         Assert.Contains("no member was removed", all.Errors, StringComparison.Ordinal);
         var planned = await JsonAsync(cluster, "member", "prune", "n9", leader.Name, "idle", "--dry-run");
         Assert.Equal(["idle", leader.Name], Names(planned, "would_remove"));
+        Assert.Equal(["n9"], Names(planned, "skipped"));
 
         // The learner could go, but without the second healthy voter there would be no quorum.
         others[0].Kill();

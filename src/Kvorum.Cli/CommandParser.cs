@@ -1,0 +1,119 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.CommandLine.Parsing;
+using Kvorum.Commands;
+using Kvorum.Commands.Parsing;
+using Kvorum.Server;
+
+namespace Kvorum.Cli;
+
+/// <summary>Parses a command line, and refuses the unknown options that the library takes for arguments.</summary>
+internal static class CommandParser
+{
+    /// <param name="args">After the translation of etcd's flags.</param>
+    /// <param name="typed">Before it.</param>
+    /// <exception cref="UsageException">The command must not run.</exception>
+    public static ParseResult Parse(Command root, string[] args, string[] typed, Action<string> warn)
+    {
+        // Values may start with '@' or '-o': no response files, and no value joined to a short option.
+        var parsing = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
+        if (args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal))
+        {
+            return root.Parse(args, parsing);
+        }
+
+        args = CommandPath.MoveToFront(root, args is [] ? ["--help"] : args);
+        var parsed = root.Parse(args, parsing);
+        if (parsed.Action == root.Options.OfType<HelpOption>().Single().Action)
+        {
+            return parsed;
+        }
+
+        var command = parsed.CommandResult.Command;
+        if (ProblemsOf(parsed, typed).Length > 0)
+        {
+            parsed = root.Parse(OutputFormat.ExpandShortForm(command, args), parsing);
+            if (ProblemsOf(parsed, typed) is [_, ..] problems)
+            {
+                throw UsageErrors.Refusal(command, problems);
+            }
+        }
+
+        // The value may be a secret, so the warning does not repeat it.
+        foreach (var (_, owner) in Words(parsed, typed).Where(word => OptionTypos.IsDoubtful(word.Text)))
+        {
+            warn($"Warning: a word that begins with '--' is used for {owner?.Name}. {Escape(owner)}");
+        }
+
+        return parsed;
+    }
+
+    private static string[] ProblemsOf(ParseResult parsed, string[] typed)
+    {
+        var command = parsed.CommandResult.Command;
+        string[] own = [.. command.Options.Where(option => !option.Hidden).Select(option => option.Name), "--help"];
+        var check = new OptionTypos(parsed.RootCommandResult.Command, own);
+        var words = Words(parsed, typed).ToList();
+        var refused = words.Where(word => check.Refuses(word.Text, PlaceOf(word.Owner)));
+
+        // An unknown option that was taken for a value displaces the real one.
+        var displacing = words.Where(word =>
+            parsed.UnmatchedTokens.Count > 0 && word.Owner is Argument && check.Refuses(word.Text, WordPlace.Name));
+        return refused.Concat(displacing).FirstOrDefault() switch
+        {
+            ({ } text, Option { Arity.MinimumNumberOfValues: > 0 } option) =>
+            [
+                $"{option.Name} needs a value, but is followed by {TypedText.Quote(OptionTypos.NameOf(text))}.",
+                Escape(option),
+            ],
+            ({ } text, Argument argument) => [Explain(command, check, text), Escape(argument)],
+            ({ } text, _) => [Explain(command, check, text)],
+            _ when SwitchWithText(command, typed) is { } name => [$"{name}: expected true, false or no value."],
+            _ => [.. UsageErrors.Of(parsed)],
+        };
+    }
+
+    /// <summary>The words that could be unknown options, each with the argument or option that took it.</summary>
+    private static IEnumerable<(string Text, Symbol? Owner)> Words(ParseResult parsed, string[] typed)
+    {
+        var candidates = parsed.Tokens.TakeWhile(token => token.Type is not TokenType.DoubleDash)
+            .Where(token => token.Type is TokenType.Argument);
+        foreach (var token in candidates)
+        {
+            var result = parsed.CommandResult.Children.FirstOrDefault(
+                child => child.Tokens.Any(taken => ReferenceEquals(taken, token)));
+            var owner = (Symbol?)(result as OptionResult)?.Option ?? (result as ArgumentResult)?.Argument;
+            var isJoined = owner is Option && !typed.Contains(token.Value);
+            var isForLockedProgram = parsed.CommandResult.Command.Name == "lock" && owner?.Name == "COMMAND"
+                && !ReferenceEquals(result?.Tokens[0], token);
+            if (!isJoined && !isForLockedProgram)
+            {
+                yield return (token.Value, owner);
+            }
+        }
+    }
+
+    private static WordPlace PlaceOf(Symbol? owner) =>
+        owner is Option { Arity.MinimumNumberOfValues: > 0 } ? WordPlace.Value : OptionTypos.PlaceOf(owner?.Name);
+
+    /// <summary>
+    /// The library reads --dry-run=no as --dry-run and the argument 'no'. That suits only --prefix=app/.
+    /// </summary>
+    private static string? SwitchWithText(Command command, string[] typed) => typed.TakeWhile(word => word != "--")
+        .Select(word => word.Split('=', 2))
+        .FirstOrDefault(parts => parts is [not "--prefix", [_, ..] text] && !bool.TryParse(text, out _)
+            && command.Options.Any(option => option is Option<bool> && option.Name == parts[0]))?[0];
+
+    private static string Explain(Command command, OptionTypos check, string word)
+    {
+        var name = OptionTypos.NameOf(word);
+        var argument = command.Arguments.FirstOrDefault(one => Suggestion.IsWithin(0, name, one.Name));
+        return argument is null
+            ? check.Explain(word)
+            : $"Unknown option {TypedText.Quote(name)}. {argument.Name} is an argument: {Help.UsageOf(command)}";
+    }
+
+    private static string Escape(Symbol? owner) => owner is Option
+        ? $"If it is meant as the value, write {owner.Name}=VALUE."
+        : $"If it is meant as {owner?.Name}, write '--' before it.";
+}

@@ -1,0 +1,104 @@
+using System.CommandLine;
+using System.Text.RegularExpressions;
+using Kvorum.Server;
+
+namespace Kvorum.Commands.Parsing;
+
+/// <summary>What a word would be read as, if it is not an option.</summary>
+internal enum WordPlace
+{
+    /// <summary>A name, prefix, path or number, or a word that the command has no use for.</summary>
+    Name = 0,
+
+    /// <summary>Generated keys, such as base64url text, may begin with one dash.</summary>
+    Key = 1,
+
+    /// <summary>Any text, including another program's options.</summary>
+    Value = 2,
+}
+
+/// <summary>Tells a mistyped option from an argument that begins with a dash (docs/cli.md).</summary>
+/// <param name="own">The options of the command that was typed.</param>
+internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> own)
+{
+    private IEnumerable<string> Known => OptionsUnder(root).Concat(ForeignOptions.Etcdctl);
+
+    /// <summary>Omits a joined value, which may be a password.</summary>
+    public static string NameOf(string word) => word.Split('=', ':')[0];
+
+    /// <summary>Whether an accepted word deserves a warning. PEM and YAML text begin with more dashes.</summary>
+    public static bool IsDoubtful(string word) => word is ['-', '-', not '-', ..];
+
+    /// <param name="argument">As help names it.</param>
+    public static WordPlace PlaceOf(string? argument) => argument switch
+    {
+        "VALUE" or "ITEM" => WordPlace.Value,
+        "KEY" => WordPlace.Key,
+        _ => WordPlace.Name,
+    };
+
+    public bool Refuses(string word, WordPlace place)
+    {
+        var name = NameOf(word);
+        if (!OptionShape().IsMatch(name))
+        {
+            return false;
+        }
+
+        var isLong = name[1] == '-';
+        return place switch
+        {
+            WordPlace.Name => true,
+            _ when word == "-o" => false, // Released as a valid key and value.
+            WordPlace.Key when isLong || name.Length == 2 => true,
+            _ when word.TrimEnd().Any(char.IsWhiteSpace) => false,
+            _ => isLong ? IsNearOption(name) : IsOptionWithOneDash(name),
+        };
+    }
+
+    /// <summary>Names the unknown option, and what was probably meant.</summary>
+    public string Explain(string word)
+    {
+        var name = NameOf(word);
+        var meant = ForeignOptions.Equivalent(name, own)
+            ?? Suggestion.Nearest(name, Known.Contains(name) ? own.Where(IsClose) : own);
+        var advice = meant is not null ? $" Did you mean '{meant}'?"
+            : OptionsUnder(root).Contains(name) ? " It belongs to another command."
+            : ForeignOptions.Etcdctl.Contains(name) ? " It belongs to etcdctl, which also works with Kvorum."
+            : "";
+        return $"Unknown option {TypedText.Quote(name)}.{advice}";
+
+        // A real option is seldom a typo: neither --keys nor --keys-only means the private key.
+        bool IsClose(string option) => option != "--key"
+            && (Suggestion.IsWithin(1, name, option) || option.StartsWith(name, StringComparison.Ordinal));
+    }
+
+    /// <summary>Among hundreds of options, most short words are one edit from some: --foo from --for.</summary>
+    private bool IsNearOption(string name)
+    {
+        var (ownEdits, otherEdits) = name.Count(char.IsLetterOrDigit) switch
+        {
+            < 3 => (0, 0),
+            < 5 => (1, 0),
+            < 9 => (1, 1),
+            _ => (2, 2),
+        };
+        return own.Any(option => Suggestion.IsWithin(ownEdits, name, option)
+                || (ownEdits > 0 && option.StartsWith(name, StringComparison.Ordinal)))
+            || Known.Any(option => Suggestion.IsWithin(otherEdits, name, option));
+    }
+
+    /// <summary>Other commands' options of one word do not count: -name and -verbose are ordinary values.</summary>
+    private bool IsOptionWithOneDash(string name) =>
+        name is "-o" or "-ojson" or "-wjson" || ForeignOptions.Etcdctl.Contains(name)
+        || own.Concat(Known.Where(option => option.LastIndexOf('-') > 1))
+            .Any(option => Suggestion.IsWithin(0, name[1..], option));
+
+    private static IEnumerable<string> OptionsUnder(Command command) => command.Options
+        .Where(option => !option.Hidden).Select(option => option.Name)
+        .Concat(command.Subcommands.SelectMany(OptionsUnder));
+
+    /// <summary>Word processors replace hyphens with longer dashes.</summary>
+    [GeneratedRegex(@"\A[-\u2013\u2014\u2212]{1,3}(?:[A-Za-z][\w.-]*|\?)\s*\z")]
+    private static partial Regex OptionShape();
+}

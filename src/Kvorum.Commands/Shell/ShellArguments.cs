@@ -1,0 +1,58 @@
+using System.CommandLine;
+using Kvorum.Commands.Parsing;
+
+namespace Kvorum.Commands.Shell;
+
+/// <summary>Checks the words after a shell command as the command line does. A quoted word is no option.</summary>
+internal static class ShellArguments
+{
+    /// <returns>The arguments, and the result of <see cref="ShellVerb.TakeOption"/>.</returns>
+    /// <exception cref="UsageException">An option is unknown, or the number of arguments is wrong.</exception>
+    public static (CommandWord[] Arguments, string? Option) Read(
+        Command root, ShellVerb verb, List<CommandWord> words, Action<string> warn)
+    {
+        string? option = null;
+        if (verb.Name != "txn") // Its operations have their own parser.
+        {
+            words = QuoteAfterDoubleDash(verb, words);
+            option = verb.TakeOption(words);
+            CheckOptions(root, verb, words, warn);
+        }
+
+        return verb.Misfit(words.Count) is { } misfit ? throw new UsageException(misfit) : ([.. words], option);
+    }
+
+    /// <summary>A "--" that is needed as an argument remains one.</summary>
+    private static List<CommandWord> QuoteAfterDoubleDash(ShellVerb verb, List<CommandWord> words)
+    {
+        var at = words.FindIndex(word => word is { Text: "--", IsQuoted: false });
+        var withoutOption = words.ToList();
+        verb.TakeOption(withoutOption);
+        return at < 0 || at == words.Count - 1 || withoutOption.Count <= verb.ArgumentsMax
+            ? words
+            : [.. words[..at], .. words[(at + 1)..].Select(word => word with { IsQuoted = true })];
+    }
+
+    private static void CheckOptions(Command root, ShellVerb verb, List<CommandWord> words, Action<string> warn)
+    {
+        string[] own = verb.Option is null ? [] : [verb.Option.Split(' ')[0]];
+        var check = new OptionTypos(root, own);
+        foreach (var (index, word) in words.Index().Where(entry => !entry.Item.IsQuoted))
+        {
+            var argument = verb.Arguments.Split(' ').ElementAtOrDefault(index);
+            var place = words.Count > verb.ArgumentsMax ? WordPlace.Name : OptionTypos.PlaceOf(argument);
+            if (check.Refuses(word.Text, place))
+            {
+                var name = OptionTypos.NameOf(word.Text);
+                var problem = own.Contains(name) ? $"Incorrect use of {name}." : check.Explain(word.Text);
+                throw new UsageException(
+                    $"{problem}{Environment.NewLine}Tip: {verb.Usage}. Quote an argument that begins with a dash.");
+            }
+
+            if (OptionTypos.IsDoubtful(word.Text))
+            {
+                warn($"Warning: {argument} begins with '--', but is not an option. Quote it if you mean it.");
+            }
+        }
+    }
+}
