@@ -7,6 +7,10 @@ public sealed partial class KvorumNode
 {
     public long Revision => _recovery.Machine.Engine.Revision;
 
+    public QuotaState Quotas => _recovery.Machine.Quotas;
+
+    public IReadOnlyList<Holder> Holders => _recovery.Machine.Holders;
+
     public Migration? Migration => _recovery.Machine.Migration;
 
     public async Task<CommandResult> ReadAsync(
@@ -50,6 +54,13 @@ public sealed partial class KvorumNode
     {
         await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
         return await AskApplierAsync(machine => machine.LeaseIds(), cancel).ConfigureAwait(false);
+    }
+
+    public async Task<IReadOnlyList<long>> LeasesOfAsync(
+        string user, int limit, TimeSpan timeout, CancellationToken cancel)
+    {
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
+        return await AskApplierAsync(machine => machine.LeaseIdsOf(user, limit), cancel).ConfigureAwait(false);
     }
 
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel)
@@ -139,14 +150,16 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>Looks something up in the state machine, on the thread that alone may do so.</summary>
-    internal Task<T> AskApplierAsync<T>(Func<KvMachine, T> question, CancellationToken cancel)
+    internal Task<T> AskApplierAsync<T>(Func<KvMachine, T> question, CancellationToken cancel) =>
+        AskApplierAsync(new ApplierQuestion<T>(question), cancel);
+
+    private Task<T> AskApplierAsync<T>(ApplierQuestion<T> pending, CancellationToken cancel)
     {
         if (_running is not { } running)
         {
             return Task.FromException<T>(new NoLeaderException()); // Its log is being mended.
         }
 
-        var pending = new ApplierQuestion<T>(question);
         running.Applier.Ask(pending);
         _applierWorker.Wake();
         return pending.Task.WaitAsync(cancel);

@@ -74,9 +74,7 @@ public sealed partial class KvorumNode
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
         _auth = new AuthProgress(recovery.Machine);
-        Window = new LogWindow(options, executor);
         SharedMemory = new SharedMemory(options, recovery.Machine);
-        _proposalGate = new ProposalGate(recovery.Machine, options);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
         _inbox = new ReplicaInbox(options.InboxMax, options.Memory.MessageBytes);
@@ -102,6 +100,9 @@ public sealed partial class KvorumNode
         _judge = new ImpairmentJudge(options, logger);
         _fitness = new FitnessBook(time, options);
         _board = new StatusBoard(options, _ledger, _fence, _fitness, recovery, _room, _judge, SharedMemory);
+        Admission = new Admission(
+            options, new ProposalGate(recovery.Machine, _readable, options), executor, time, _board, Metrics,
+            DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
         // Each worker's turn is guarded: what it throws ends the node, never just the turn.
@@ -232,7 +233,7 @@ public sealed partial class KvorumNode
     private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
         _options, raft, _time, _clock, now, _mending?.MetAs ?? _ledger.Identity.Incarnation, log,
         new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints, SharedMemory),
-        new ReplicaRequests(_inbox, _proposals, _proposalGate, _reads, _admin, _relay),
+        new ReplicaRequests(_inbox, _proposals, Admission.Gate, _reads, _admin, _relay),
         new ReplicaPeers(_transport, _ledger, _fitness, _fence),
         new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));
 

@@ -270,7 +270,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
 
         _admin.Answer();
-        Window.OnTurn(_running?.Replica.Now ?? _mending?.Now ?? 0, _board.Current);
+        Admission.OnTurn(_running?.Replica.Now ?? _mending?.Now ?? 0);
     }
 
     private void TurnMending(Mending mending)
@@ -449,7 +449,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             _reads.Add(reads);
             _admin.Add(_inbox.DrainAdmins());
             var stopped = new NodeStoppedException(reason);
-            Window.Stop(reason);
+            Admission.Stop(reason);
             _proposals.FailAll(reason);
             _relay.FailAll(reason);
             _reads.FailAll(stopped);

@@ -12,14 +12,14 @@ public partial class TenantTests
     {
         await using var cluster = await StartAsync(options => options with { EngineBytesMax = 3 * MiB });
         await AsAsync(cluster, "bob", new Put("a"u8.ToArray(), new byte[MiB]));
-        var gate = new ProposalGate(
-            await cluster[1].AskApplierAsync(machine => machine, Cancel), cluster.OptionsOf(1));
+        var gate = cluster[1].Admission.Gate;
         var again = PutOf("a") with { KeepsValue = true };
-        using var view = cluster[1].OpenView();
-        var cost = CommandCost.Of(again, view);
 
-        Assert.Equal(CommandStatus.Ok, gate.TryAdmit(again with { Identity = new("bob", ulong.MaxValue) }, cost));
-        Assert.Null(gate.TryAdmit(again with { Identity = new("alice", ulong.MaxValue) }, cost));
+        Assert.Equal(GateAction.Admit, Decide("bob"));
+        Assert.Equal(GateAction.Wait, Decide("alice"));
+
+        GateAction Decide(string user) =>
+            gate.Decide(again with { Identity = new(user, ulong.MaxValue) }, gate.CostOf(again), preview: null).Action;
     }
 
     [Theory]
@@ -39,7 +39,7 @@ public partial class TenantTests
             ? (Command)new Put("a"u8.ToArray(), new byte[200_000])
             : new Txn([compare with { RangeEnd = "l"u8.ToArray() }], [new() { Put = PutOf("a") }], []);
         ConcurrentBag<(LoadResource Resource, string User)> waits = [];
-        cluster[1].OnWait = (resource, user) => waits.Add((resource, user));
+        cluster[1].Admission.OnWait = (resource, user) => waits.Add((resource, user));
 
         // Nothing is applied until all have arrived.
         using var arrived = new ManualResetEventSlim();

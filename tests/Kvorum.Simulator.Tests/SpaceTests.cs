@@ -35,6 +35,31 @@ public class SpaceTests
         Assert.Equal(waited.Marks, Simulation.Run(waited.Plan).Marks);
     }
 
+    [Theory]
+    [InlineData(1_500, 0, "write.waited.for.room", "write.refused.for.space")]
+    [InlineData(0, 600, "write.refused.by.quota")]
+    public void Admission_delays_and_refuses_writes_and_runs_repeat_exactly(
+        int quotaBytes, int quotaChanges, params string[] marks)
+    {
+        var settings = new SimSettings
+        {
+            NewBuilds = 3,
+            QuotaBytes = quotaBytes,
+            QuotaChangesPerMinute = quotaChanges,
+            SafetyPhase = 7_000_000,
+        };
+        var writes = Enumerable.Range(0, 150).Select(i => new PlannedOperation(
+            i, 1 + (i % 2), 2_000_000 + (i * 30_000), [new Step(StepKind.Write, $"k{i}", $"v{i}", null)],
+            IsLocal: false, HasSession: i % 3 > 0));
+        var plan = new SimPlan(5, settings, [], [.. writes]);
+
+        var result = Simulation.Run(plan);
+
+        Assert.Null(result.Violation);
+        Assert.All(marks, mark => Assert.Contains(mark, result.Marks));
+        Assert.Equal(result.TraceHash, Simulation.Run(plan).TraceHash);
+    }
+
     [Fact]
     public void History_above_the_quota_and_an_alarm_without_cause_break_S1()
     {

@@ -224,9 +224,6 @@ public sealed record NodeOptions
     /// <summary>Replaces <see cref="ImpairmentJudge.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
-    /// <summary>False only in simulations, which have no timers: writes above the quota do not wait for room.</summary>
-    internal bool WaitsForRoom { get; init; } = true;
-
     /// <summary>How long the disk must be short of space before history gives way.</summary>
     internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
 

@@ -13,13 +13,36 @@ internal abstract class ApplierQuestion
 }
 
 /// <inheritdoc />
-internal sealed class ApplierQuestion<T>(Func<KvMachine, T> question) : ApplierQuestion
+/// <param name="executor">Resumes the caller, which the simulator needs. Null: the thread pool does.</param>
+internal sealed class ApplierQuestion<T>(Func<KvMachine, T> question, IExecutor? executor = null) : ApplierQuestion
 {
-    private readonly TaskCompletionSource<T> _answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<T> _answer =
+        new(executor is null ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None);
 
     public Task<T> Task => _answer.Task;
 
-    public override void Answer(KvMachine machine) => _answer.TrySetResult(question(machine));
+    public override void Answer(KvMachine machine)
+    {
+        var answer = question(machine);
+        Complete(() => _answer.TrySetResult(answer));
+    }
 
-    public override void Fail(Exception reason) => _answer.TrySetException(reason);
+    public override void Fail(Exception reason) => Complete(() => _answer.TrySetException(reason));
+
+    private void Complete(Action complete)
+    {
+        if (executor is null)
+        {
+            complete();
+        }
+        else
+        {
+            executor.Queue(new Completion(complete));
+        }
+    }
+
+    private sealed class Completion(Action complete) : IThreadPoolWorkItem
+    {
+        public void Execute() => complete();
+    }
 }

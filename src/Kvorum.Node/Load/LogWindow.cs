@@ -32,8 +32,8 @@ internal sealed class LogWindow
     private readonly long _bytesMax;
     private readonly int _waitersMax;
 
-    /// <summary>Places whose callers have given up, and the last log index at that time.</summary>
-    private readonly List<(Place Place, ulong Index)> _abandoned = [];
+    /// <summary>What writes hold whose callers have given up, and the last log index at that time.</summary>
+    private readonly List<(Action Release, ulong Index)> _abandoned = [];
 
     private long _bytes;
     private long _tick;
@@ -101,12 +101,21 @@ internal sealed class LogWindow
             }
             else if (lastIndex > 0)
             {
-                _abandoned.Add((place, lastIndex)); // Otherwise short deadlines would get around the window.
+                ReleaseOnceApplied(lastIndex, () => Release(place));
             }
             else
             {
                 Release(place);
             }
+        }
+    }
+
+    /// <summary>For a write that may still be applied: otherwise short deadlines would get around the limits.</summary>
+    public void ReleaseOnceApplied(ulong lastIndex, Action release)
+    {
+        lock (_lock)
+        {
+            _abandoned.Add((release, lastIndex));
         }
     }
 
@@ -125,7 +134,7 @@ internal sealed class LogWindow
             {
                 if (status.AppliedIndex >= Math.Min(_abandoned[i].Index, status.LastLogIndex))
                 {
-                    Release(_abandoned[i].Place);
+                    _abandoned[i].Release();
                     _abandoned.RemoveAt(i);
                 }
             }

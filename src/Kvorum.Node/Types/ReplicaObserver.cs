@@ -25,4 +25,9 @@ internal abstract class ReplicaObserver
 
     /// <summary>A snapshot from the leader replaced the state.</summary>
     public abstract void Restored(SnapshotDescriptor snapshot, ulong stateHash);
+
+    /// <summary>A write was refused before it reached the log. Any thread.</summary>
+    public virtual void WriteRefused(CommandStatus status)
+    {
+    }
 }

@@ -33,7 +33,7 @@ internal sealed class RequestGate
         (_requiresAuth, _awaitsAuth) = (options.Auth.IsRequired, options.Auth.IsAwaited);
         (Tenants, Shortages) = (new TenantLedger(() => Auth, time), new Shortages(logger, time));
         Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, Timeout, Tenants, Shortages, time);
-        LocalNode?.OnWait = Shortages.CountWait;
+        LocalNode?.Admission.OnWait = Shortages.CountWait;
         Limits = RequestLimits.Of(options);
         TtlSecondsMin = Math.Max(1, (long)Math.Ceiling(1.5m * (decimal)options.ElectionTimeout.TotalSeconds));
         Passwords = new Passwords(options.Auth.BcryptCost, time);
@@ -121,7 +121,7 @@ internal sealed class RequestGate
 
     public void Open(KvorumNode restarted)
     {
-        restarted.OnWait = Shortages.CountWait;
+        restarted.Admission.OnWait = Shortages.CountWait;
         (_metrics, _authBeforeRestart, _node, _closedBecause) =
             (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
     }

@@ -16,7 +16,15 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
     /// <summary>Something worth seeing that is not seen in a single step.</summary>
     public void ReachIf(bool isReached, string name) => MarkIf(isReached, name);
 
-    public override void WriteWaits(int node) => MarkIf(true, "write.waited");
+    public override void WriteWaits(Node.LoadResource resource) =>
+        MarkIf(true, resource is Node.LoadResource.Log ? "write.waited" : "write.waited.for.room");
+
+    public override void WriteRefused(CommandStatus status)
+    {
+        MarkIf(status is CommandStatus.QuotaExceeded, "write.refused.by.quota");
+        MarkIf(status is CommandStatus.PermissionDenied, "write.refused.by.permission");
+        MarkIf(status is CommandStatus.SpaceExceeded, "write.refused.for.space");
+    }
 
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {

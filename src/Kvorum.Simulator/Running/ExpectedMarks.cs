@@ -42,6 +42,7 @@ public static class ExpectedMarks
         "transaction.at.compacted.revision", "transaction.of.several",
         "transfer.asked", "upgrade.bootstrapped", "upgrade.finalized", "vote.for.transfer", "vote.refused",
         "watch.compacted", "watch.of.the.future", "watch.read.from.history", "watch.resumed", "watch.told",
+        "write.refused.by.quota", "write.refused.for.space", "write.waited.for.room",
     ];
 
     /// <summary>Those that a sweep of at least <see cref="SeedsMin"/> seeds missed, in order.</summary>

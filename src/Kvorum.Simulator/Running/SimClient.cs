@@ -12,7 +12,7 @@ internal sealed class SimClient
     private const long PatienceMin = 2_000_000;
 
     /// <summary>The shipped client's default timeout.</summary>
-    private const long DistantPatienceMin = 10_000_000;
+    private const long LongPatienceMin = 10_000_000;
 
     /// <summary>With this delay on every link, one attempt can outlast its share of a short timeout.</summary>
     private const int DistantDelayMin = 20_000;
@@ -125,7 +125,10 @@ internal sealed class SimClient
     /// </summary>
     private long Patience => !_mustSucceed
         ? _settings.RequestTimeout
-        : Math.Max(_settings.RequestTimeout, _settings.DelayMin >= DistantDelayMin ? DistantPatienceMin : PatienceMin);
+        : Math.Max(_settings.RequestTimeout, MayTakeLong ? LongPatienceMin : PatienceMin);
+
+    /// <summary>Above the quota, a write waits for NOSPACE, which is raised only after an election timeout.</summary>
+    private bool MayTakeLong => _settings.DelayMin >= DistantDelayMin || _settings.QuotaBytes > 0;
 
     private bool HasIdentity => _settings.AuthChangesPerMinute > 0;
 

@@ -24,7 +24,7 @@ internal sealed class SimClock(SimWorld world) : TimeProvider
         DateTimeOffset.UnixEpoch.AddTicks((Local + _wallOffset) * TimeSpan.TicksPerMicrosecond);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        throw new NotSupportedException("The deterministic layer has no timers: its executor wakes it.");
+        throw new NotSupportedException("A timer belongs to a process: use its ProcessClock.");
 
     /// <summary>Sets the speed to (1,000,000 + <paramref name="drift"/>) / 1,000,000 of the world's.</summary>
     public void Drift(int drift)

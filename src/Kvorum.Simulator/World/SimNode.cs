@@ -354,7 +354,6 @@ internal sealed class SimNode
             SnapshotLogBytes = settings.SnapshotLogBytes,
             TrailingEntries = (ulong)settings.TrailingEntries,
             MemoryBytesMax = settings.MemoryBytesMax,
-            WaitsForRoom = false,
             EngineBytesMax = settings.QuotaBytes == 0
                 ? long.MaxValue
                 : settings.QuotaBytes * (8L + Place) / 8 * (_starts % 2 == 0 ? 16 : 1),

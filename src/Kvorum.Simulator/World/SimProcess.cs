@@ -53,9 +53,9 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         var transport = new SimTransport(this, around.Network);
         IDisk disk = around.Settings.HasWindowsDisk ? new WindowsNames(new WindowsRules(DiskHandle)) : DiskHandle;
         _kvorum = KvorumNode.Open(
-            options, transport, disk, new SimExecutor(this), node.Clock, seed, newIncarnation,
+            options, transport, disk, new SimExecutor(this), new ProcessClock(this), seed, newIncarnation,
             NullLoggerFactory.Instance);
-        _kvorum.OnWait = (_, _) => around.Observers.ForEach(observer => observer.WriteWaits(Place));
+        _kvorum.Admission.OnWait = (resource, _) => around.Observers.ForEach(observer => observer.WriteWaits(resource));
     }
 
     public void End()
@@ -109,6 +109,9 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
             observer.Started(Place, raft, machine, recovered);
         }
     }
+
+    public override void WriteRefused(CommandStatus status) =>
+        around.Observers.ForEach(observer => observer.WriteRefused(status));
 
     public override void Synced(WriteId last)
     {

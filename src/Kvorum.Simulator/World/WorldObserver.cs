@@ -48,8 +48,13 @@ internal abstract class WorldObserver
     {
     }
 
-    /// <summary>A write waits for the log's window.</summary>
-    public virtual void WriteWaits(int node)
+    /// <summary>A write waits for the log's window, or for room in the state.</summary>
+    public virtual void WriteWaits(Node.LoadResource resource)
+    {
+    }
+
+    /// <summary>A write was refused before it reached the log.</summary>
+    public virtual void WriteRefused(CommandStatus status)
     {
     }
 

@@ -1,0 +1,155 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Takes a command through the <see cref="LogWindow"/>, then does what <see cref="ProposalGate.Decide"/> says.
+/// Thread-safe. The simulator runs it, so every wait must end on the executor or on a timer.
+/// </summary>
+/// <param name="catchUp">Completes once this node has applied all that was committed before the call.</param>
+internal sealed class Admission(
+    NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusBoard board,
+    NodeMetrics metrics, Func<TimeSpan, long> deadlineTick, Func<TimeSpan, CancellationToken, Task> catchUp,
+    Func<ApplierQuestion<CommandPreview>, CancellationToken, Task<CommandPreview>> askApplier,
+    Func<Command, ProposalTimeline?, TimeSpan, CancellationToken, Task<CommandResult>> submit)
+{
+    private readonly LogWindow _window = new(options, executor);
+    private volatile string? _stopReason;
+
+    public ProposalGate Gate => gate;
+
+    /// <summary>Called with the user of each write that has to wait, and what it waits for.</summary>
+    public Action<LoadResource, string>? OnWait { get; set; }
+
+    public Task<CommandResult> ProposeAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
+        _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending)) is > 0 and var bytes
+            ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
+            : AdmitAsync(command, timeline, timeout, cancel);
+
+    public void OnTurn(long tick) => _window.OnTurn(tick, board.Current);
+
+    public void Stop(string reason) => _window.Stop(_stopReason = reason);
+
+    private async Task<CommandResult> AdmitInWindowAsync(
+        Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        // Renewals do not queue behind their user's other writes. No user's name contains a line break.
+        var user = LogWindow.UserOf(command);
+        var place = _window.Enter(command is LeaseRenew ? user + '\n' : user, bytes, deadlineTick(timeout / 4 * 3));
+        var lastIndex = 0UL;
+        try
+        {
+            if (place.MustWait)
+            {
+                var start = time.GetTimestamp();
+                Interlocked.Increment(ref metrics.ProposalsPaced);
+                OnWait?.Invoke(LoadResource.Log, user);
+                await place.Task.WaitAsync(cancel).ConfigureAwait(false);
+                timeout -= time.GetElapsedTime(start);
+            }
+
+            return await AdmitAsync(command, timeline, timeout, cancel).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is OutcomeUnknownException or OperationCanceledException)
+        {
+            lastIndex = board.Current.LastLogIndex;
+            throw;
+        }
+        finally
+        {
+            _window.Leave(place, lastIndex);
+        }
+    }
+
+    /// <summary>A node that lags would refuse by an outdated state, or underestimate a deleted range.</summary>
+    private Task<CommandResult> AdmitAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
+        !CommandCost.ReturnsDeletedRange(command) && gate.CostOf(command) is var cost
+        && gate.Decide(command, cost, preview: null).Action is GateAction.Admit
+            ? SubmitAsync(command, cost, timeline, timeout, cancel)
+            : AdmitOnceCurrentAsync(command, timeline, timeout, cancel);
+
+    private async Task<CommandResult> AdmitOnceCurrentAsync(
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var start = time.GetTimestamp();
+        await catchUp(timeout, cancel).ConfigureAwait(false);
+        var cost = gate.CostOf(command);
+        for (var hasWaited = false; _stopReason is null; hasWaited = true)
+        {
+            // Only a preview recognizes a retry.
+            var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
+            if (decision.Action is GateAction.Preview)
+            {
+                var question = new ApplierQuestion<CommandPreview>(_ => gate.Preview(command, cost), executor);
+                decision = gate.Decide(command, cost, await askApplier(question, cancel).ConfigureAwait(false));
+            }
+
+            var left = timeout - time.GetElapsedTime(start);
+            switch (decision.Action)
+            {
+                case GateAction.Admit:
+                    return await SubmitAsync(command, cost, timeline, left, cancel).ConfigureAwait(false);
+                case GateAction.AdmitRetry:
+                    return await submit(command, timeline, left, cancel).ConfigureAwait(false);
+                case GateAction.Refuse:
+                    options.Observer?.WriteRefused(decision.Refusal.Status);
+                    return decision.Refusal;
+                case GateAction.RefuseSession:
+                    throw Overload(LoadResource.Retries, "the memory for cached results of retryable writes");
+                case GateAction.Wait when !hasWaited:
+                    OnWait?.Invoke(LoadResource.State, LogWindow.UserOf(command));
+                    break;
+            }
+
+            if (left <= timeout / 4)
+            {
+                Interlocked.Increment(ref metrics.ProposalsFailed);
+                throw Overload(LoadResource.State, "the memory for the state and results");
+            }
+
+            await new TaskCompletionSource().Task.WaitAsync(options.TickInterval, time, cancel) // Sleeps for a tick.
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancel.ThrowIfCancellationRequested();
+        }
+
+        throw new NodeStoppedException(_stopReason);
+
+        static OverloadedException Overload(LoadResource resource, string what) => new(what) { Resource = resource };
+    }
+
+    private Task<CommandResult> SubmitAsync(
+        Command command, in CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var result = default(Task<CommandResult>);
+        try
+        {
+            return result = submit(command, timeline, timeout, cancel);
+        }
+        finally
+        {
+            if (ProposalGate.IsReserved(cost))
+            {
+                var outgrowsEntry = cost.TombstoneBytes > 0 || CommandCost.NeedsView(command);
+                ReleaseAfter(result ?? Task.CompletedTask, ProposalGate.AccountOf(command, cost), cost, outgrowsEntry);
+            }
+        }
+    }
+
+    /// <param name="outgrowsEntry">
+    /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
+    /// </param>
+    private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
+        _ =>
+        {
+            if (end.IsCompletedSuccessfully || !outgrowsEntry)
+            {
+                gate.Release(account, cost);
+                return;
+            }
+
+            _window.ReleaseOnceApplied(board.Current.LastLogIndex, () => gate.Release(account, cost));
+        },
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+}
