@@ -136,7 +136,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         private Task<(NodeReport Report, MembersReport? Members)> AskAsync((Uri[] Urls, MemberReport? Member) one) =>
             one.Member is { } member
                 ? MemberUrls.AskAsync(
-                    client.Options, one.Urls, (url, stop) => AskAsync(url, member, stop),
+                    client.Options, member, one.Urls, (url, stop) => AskAsync(url, member, stop),
                     answer => answer.Report.Problem is null, cancel)
                 : AskAsync(one.Urls[0], member: null, cancel);
 

@@ -23,14 +23,16 @@ internal static class MemberUrls
     /// <summary>The first successful response in the order of the URLs, or else the first URL's failure.</summary>
     /// <param name="urls">The password must be safe to send to at least one of them.</param>
     public static async Task<T> AskAsync<T>(
-        KvorumClientOptions options, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask, Predicate<T> isSuccess,
-        CancellationToken cancel)
+        KvorumClientOptions options, MemberReport member, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask,
+        Predicate<T> isSuccess, CancellationToken cancel)
     {
         var safest = options.SafeAmong(urls);
         var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
 
-        // A member that is not at its loopback URL may be on another machine, or in another container.
-        if (isSuccess(first) || options.SafeAmong([.. urls.Except(safest)]) is not [_, ..] rest)
+        // A member that runs but is not at its loopback URL is in another container. If it may be down, this may be
+        // the host, where a container's name can belong to a stranger.
+        Uri[] others = [.. urls.Except(safest).Where(url => member.IsConnected || url.Scheme == Uri.UriSchemeHttps)];
+        if (isSuccess(first) || options.SafeAmong(others) is not [_, ..] rest)
         {
             return first;
         }

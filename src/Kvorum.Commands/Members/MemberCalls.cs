@@ -82,7 +82,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
         if (report.Members.FirstOrDefault(member => member.IsLeader) is { EntriesBehind: null } leader
             && MemberUrls.Of(leader, report, cluster.Options.Endpoints) is var urls
             && cluster.Options.SafeAmong(urls) is [_, ..]
-            && await MemberUrls.AskAsync(cluster.Options, urls, AskAsync, found => found is not null, cancel)
+            && await MemberUrls.AskAsync(cluster.Options, leader, urls, AskAsync, found => found is not null, cancel)
                 .ConfigureAwait(false) is { } fromLeader)
         {
             return fromLeader;
