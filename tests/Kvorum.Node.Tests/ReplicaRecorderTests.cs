@@ -114,6 +114,11 @@ public sealed class ReplicaRecorderTests
         Assert.Equal("n2 2", $"{loss.GetProperty("peer")} {loss.GetProperty("led")}");
         Assert.InRange(loss.GetProperty("silent").GetInt32(), 2000, 3100);
 
+        // Messages that were on their way when the connection broke are no new contact.
+        Take(new ConnectionLost(Two));
+        Follow(Two, term: 2);
+        Assert.Equal(1, History().AsSpan().Count("contact-regained"));
+
         void Follow(NodeId leader, ulong term)
         {
             for (var tick = 0; tick < 500; tick++)

@@ -18,7 +18,7 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
     private readonly List<Contact> _contacts = [];
 
     /// <summary>A message or a handshake has arrived.</summary>
-    public void OnHeard(RaftNode raft, NodeId peer, long now)
+    public void OnHeard(RaftNode raft, NodeId peer, long now, bool isHandshake = false)
     {
         if (Find(peer) is not { } contact)
         {
@@ -28,6 +28,13 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
             }
 
             _contacts.Add(contact = new Contact(peer));
+        }
+
+        // A dead member's last messages may arrive after the other connection to it has ended.
+        contact.IsDisconnected &= !isHandshake;
+        if (contact.IsDisconnected)
+        {
+            return;
         }
 
         contact.HeardAt = now;
@@ -80,7 +87,7 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
         var why = isDisconnected ? "the connection broke" : "it does not respond";
-        contact.IsLost = true;
+        (contact.IsLost, contact.IsDisconnected) = (true, isDisconnected);
         record(new Note(Lost, $"lost contact with {who}: {why}", IsWarning: true)
         {
             Peer = contact.Peer,
@@ -115,5 +122,7 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
         public Term? LedTerm { get; set; }
 
         public bool IsLost { get; set; }
+
+        public bool IsDisconnected { get; set; }
     }
 }

@@ -114,7 +114,7 @@ internal sealed class ReplicaRecorder
         else if (input is ConnectionMade made)
         {
             _state.OnConnection(made.Peer, isUp: true);
-            _contacts?.OnHeard(raft, made.Peer, _ticks);
+            _contacts?.OnHeard(raft, made.Peer, _ticks, isHandshake: true);
         }
 
         if (input is Receive received)

@@ -54,8 +54,12 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         ["text"] = finding.What,
         ["advice"] = finding.ToDo,
         ["nodes"] = new JsonArray([.. finding.Nodes]),
-        ["advisory"] = finding.Severity is Severity.Advice,
+        ["advisory"] = IsStandingAdvice(finding),
     };
+
+    /// <summary>Not what refuses requests now, or will soon.</summary>
+    private static bool IsStandingAdvice(Finding finding) => finding.Severity is Severity.Advice
+        && finding.Code is not ("certificate-expiring" or "disk-filling" or "quota-filling" or "quota-exceeded");
 
     private static string LevelOf(Severity severity) => severity is Severity.Broken ? "error" : "warning";
 
