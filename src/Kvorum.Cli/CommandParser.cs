@@ -54,7 +54,7 @@ internal static class CommandParser
         string[] own = [.. command.Options.Where(option => !option.Hidden).Select(option => option.Name), "--help"];
         var check = new OptionTypos(parsed.RootCommandResult.Command, own);
         var words = Words(parsed, typed).ToList();
-        var refused = words.Where(word => check.Refuses(word.Text, PlaceOf(word.Owner)));
+        var refused = words.Where(word => check.Refuses(word.Text, PlaceOf(command, word.Owner)));
 
         // An unknown option that was taken for a value displaces the real one.
         var displacing = words.Where(word =>
@@ -93,8 +93,10 @@ internal static class CommandParser
         }
     }
 
-    private static WordPlace PlaceOf(Symbol? owner) =>
-        owner is Option { Arity.MinimumNumberOfValues: > 0 } ? WordPlace.Value : OptionTypos.PlaceOf(owner?.Name);
+    private static WordPlace PlaceOf(Command command, Symbol? owner) =>
+        owner is Option { Arity.MinimumNumberOfValues: > 0 }
+            ? WordPlace.Value
+            : OptionTypos.PlaceOf(command.Name, owner?.Name);
 
     /// <summary>
     /// The library reads --dry-run=no as --dry-run and the argument 'no'. That suits only --prefix=app/.

@@ -68,6 +68,10 @@ public sealed class UnknownOptionTests
     [InlineData("put -- --prefix --ignore-value")]
     [InlineData("get -5")]
     [InlineData("get -Nx3_aB")]
+    [InlineData("ls -Nx3_aB")]
+    [InlineData("lock -Nx3_aB date")]
+    [InlineData("elect -Nx3_aB v")]
+    [InlineData("role grant-permission r read -Nx3_aB -Nx3_aC")]
     [InlineData("lock a rsync --dryrun -l -o json")]
     [InlineData("lock a -- --odd")]
     [InlineData("undo --prefix a --to -10m")]
@@ -127,6 +131,7 @@ public sealed class UnknownOptionTests
     [InlineData("put a -- --lease 1", "a --", 0)]
     [InlineData("put a -Xmx2g", "a -Xmx2g", 0)]
     [InlineData("put a --foo", "a --foo", 1)]
+    [InlineData("watch -Nx3_aB", "-Nx3_aB", 0)]
     [InlineData("dump --limit 5 a", "a", 0)]
     public void The_shell_keeps_values_with_dashes(string line, string arguments, int warnings) =>
         Assert.Equal((arguments, warnings), (Shell(line), _warnings.Count));

@@ -7,7 +7,7 @@ namespace Kvorum.Commands.Parsing;
 /// <summary>What a word would be read as, if it is not an option.</summary>
 internal enum WordPlace
 {
-    /// <summary>A name, prefix, path or number, or a word that the command has no use for.</summary>
+    /// <summary>A name, path or number, or a word that the command has no use for.</summary>
     Name = 0,
 
     /// <summary>Generated keys, such as base64url text, may begin with one dash.</summary>
@@ -15,6 +15,9 @@ internal enum WordPlace
 
     /// <summary>Any text, including another program's options.</summary>
     Value = 2,
+
+    /// <summary>Part of a key, so it may be generated too. Stricter, because any prefix succeeds: 'ls -la'.</summary>
+    Prefix = 3,
 }
 
 /// <summary>Tells a mistyped option from an argument that begins with a dash (docs/cli.md).</summary>
@@ -30,10 +33,12 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     public static bool IsDoubtful(string word) => word is ['-', '-', not '-', ..];
 
     /// <param name="argument">As help names it.</param>
-    public static WordPlace PlaceOf(string? argument) => argument switch
+    public static WordPlace PlaceOf(string command, string? argument) => argument switch
     {
         "VALUE" or "ITEM" => WordPlace.Value,
         "KEY" => WordPlace.Key,
+        "PREFIX" or "END" => WordPlace.Prefix,
+        "NAME" when command is "lock" or "unlock" or "elect" => WordPlace.Prefix,
         _ => WordPlace.Name,
     };
 
@@ -49,6 +54,7 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
         return place switch
         {
             WordPlace.Name => true,
+            WordPlace.Prefix when !GeneratedShape().IsMatch(name) => true,
             _ when word == "-o" => false, // Released as a valid key and value.
             WordPlace.Key when isLong || name.Length == 2 => true,
             _ when word.TrimEnd().Any(char.IsWhiteSpace) => false,
@@ -97,6 +103,10 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     private static IEnumerable<string> OptionsUnder(Command command) => command.Options
         .Where(option => !option.Hidden).Select(option => option.Name)
         .Concat(command.Subcommands.SelectMany(OptionsUnder));
+
+    /// <summary>One dash, then neither a few flags (-lR) nor a word with an optional number (-ttl60).</summary>
+    [GeneratedRegex(@"\A-(?![A-Za-z][a-z-]*\d*\z)\w[\w.-]{4,}\z")]
+    private static partial Regex GeneratedShape();
 
     /// <summary>Word processors replace hyphens with longer dashes.</summary>
     [GeneratedRegex(@"\A[-\u2013\u2014\u2212]{1,3}(?:[A-Za-z][\w.-]*|\?)\s*\z")]

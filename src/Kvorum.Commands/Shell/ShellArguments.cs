@@ -39,8 +39,8 @@ internal static class ShellArguments
         var check = new OptionTypos(root, own);
         foreach (var (index, word) in words.Index().Where(entry => !entry.Item.IsQuoted))
         {
-            var argument = verb.Arguments.Split(' ').ElementAtOrDefault(index);
-            var place = words.Count > verb.ArgumentsMax ? WordPlace.Name : OptionTypos.PlaceOf(argument);
+            var argument = verb.Arguments.Split(' ').ElementAtOrDefault(index)?.Trim('[', ']');
+            var place = words.Count > verb.ArgumentsMax ? WordPlace.Name : OptionTypos.PlaceOf(verb.Name, argument);
             if (check.Refuses(word.Text, place))
             {
                 var name = OptionTypos.NameOf(word.Text);
