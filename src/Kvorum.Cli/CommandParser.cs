@@ -26,7 +26,10 @@ internal static class CommandParser
         var parsed = root.Parse(args, parsing);
         if (parsed.Action == root.Options.OfType<HelpOption>().Single().Action)
         {
-            return parsed;
+            return HelpFollowsLockedProgram(parsed)
+                ? throw UsageErrors.Refusal(
+                    parsed.CommandResult.Command, "To pass -h or --help to COMMAND, write '--' before COMMAND.")
+                : parsed;
         }
 
         var command = parsed.CommandResult.Command;
@@ -46,6 +49,16 @@ internal static class CommandParser
         }
 
         return parsed;
+    }
+
+    /// <summary>'lock a pg_dump -h db' must not print help and succeed without running the program.</summary>
+    private static bool HelpFollowsLockedProgram(ParseResult parsed)
+    {
+        var program = parsed.CommandResult.Children.OfType<ArgumentResult>()
+            .Where(result => result.Argument.Name == "COMMAND").SelectMany(result => result.Tokens).FirstOrDefault();
+        return parsed.CommandResult.Command.Name == "lock"
+            && parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, program))
+                .Any(token => token is { Type: TokenType.Option, Value: "-h" or "--help" });
     }
 
     private static string[] ProblemsOf(ParseResult parsed, string[] typed)

@@ -73,6 +73,8 @@ public sealed class UnknownOptionTests
     [InlineData("elect -Nx3_aB v")]
     [InlineData("role grant-permission r read -Nx3_aB -Nx3_aC")]
     [InlineData("lock a rsync --dryrun -l -o json")]
+    [InlineData("lock a --help")]
+    [InlineData("lock a -- pg_dump -h db")]
     [InlineData("lock a -- --odd")]
     [InlineData("undo --prefix a --to -10m")]
     [InlineData("serve --quota-backend-bytes -1")]
