@@ -24,7 +24,7 @@ internal static class CommandSuggestion
     /// <summary>Our commands, and their names in etcdctl, consul, zkCli, redis-cli and docker.</summary>
     public static IReadOnlyList<(string Ours, string[] Theirs)> Equivalents { get; } =
     [
-        ("up", ["start", "run", "dev", "init"]),
+        ("up", ["start", "run", "dev", "init", "cluster create"]),
         ("serve", ["start", "run", "server", "agent"]),
         ("put", ["create", "write", "add", "update", "mk", "setex", "expire"]),
         ("get", ["read", "cat", "show", "exists", "mget", "lrange", "stat"]),
@@ -36,7 +36,7 @@ internal static class CommandSuggestion
         ("watch", ["subscribe", "psubscribe", "monitor", "addwatch", "events", "tail"]),
         ("txn", ["multi", "transaction", "cas", "setnx", "mset", "incr"]),
         ("shell", ["cli", "repl", "console", "connect", "exec"]),
-        ("status", ["ps", "info", "stat", "stats", "nodes", "endpoint", "cluster"]),
+        ("status", ["ps", "info", "stat", "stats", "nodes", "endpoint", "cluster", "cluster show"]),
         ("health", ["ping", "ruok", "cluster-health", "endpoint"]),
         ("usage", ["du", "df", "top", "dbsize"]),
         ("bench", ["check perf", "check datascale"]),
@@ -45,9 +45,9 @@ internal static class CommandSuggestion
         ("lease show", ["lease timetolive", "lease ttl", "ttl"]),
         ("lease keep-alive", ["lease renew", "lease refresh"]),
         ("member", ["node", "reconfig"]),
-        ("member list", ["members", "peers", "list-peers", "node ls"]),
-        ("member add", ["join"]),
-        ("member remove", ["leave", "force-leave", "remove-peer", "node rm"]),
+        ("member list", ["members", "peers", "list-peers", "node ls", "cluster list", "cluster ls", "endpoint list"]),
+        ("member add", ["join", "cluster add", "cluster meet"]),
+        ("member remove", ["leave", "force-leave", "remove-peer", "node rm", "cluster remove", "cluster rm"]),
         ("leader move", ["move-leader", "transfer-leader", "failover"]),
         ("snapshot save", ["bgsave", "dump", "export", "backup save", "backup create"]),
         ("snapshot restore", ["load", "backup restore"]),
@@ -74,7 +74,8 @@ internal static class CommandSuggestion
     public static string Unknown(Command parent, string[] words)
     {
         string[] lower = [.. words.Take(3).Select(word => word.ToLowerInvariant())];
-        while (parent is RootCommand && lower is [var group, [not '-', ..], ..] && ForeignGroups.Contains(group))
+        while (parent is RootCommand && lower is [var group, [not '-', ..], ..] && ForeignGroups.Contains(group)
+            && !Translate($"{group} {lower[1]}").Any())
         {
             lower = lower[1..];
         }

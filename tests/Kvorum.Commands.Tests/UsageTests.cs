@@ -44,6 +44,8 @@ public sealed class UsageTests
     [InlineData("member ls", "Unknown command 'ls'. Did you mean 'list'?")]
     [InlineData("user rm a", "Unknown command 'rm'. Did you mean 'delete'?")]
     [InlineData("kv get a", "Unknown command 'kv'. Did you mean 'get'?")]
+    [InlineData("cluster remove n2", "Unknown command 'cluster'. Did you mean 'member remove'?")]
+    [InlineData("cluster create", "Unknown command 'cluster'. Did you mean 'up'?")]
     [InlineData("endpoint health", "Unknown command 'endpoint'. Did you mean 'health'?")]
     [InlineData("snapshot status f", "Unknown command 'status'. Did you mean 'inspect'?")]
     [InlineData("lease timetolive 1", "Unknown command 'timetolive'. Did you mean 'lease show'?")]
