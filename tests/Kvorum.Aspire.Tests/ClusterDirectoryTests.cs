@@ -108,17 +108,11 @@ public sealed class ClusterDirectoryTests : IDisposable
     private static async Task UntilPromotedAsync(HttpClient http, IReadOnlyList<NodePorts> nodes)
     {
         string[] urls = [.. nodes.Select(ports => $"http://127.0.0.1:{ports.Client}/v1/members")];
-        await Wait.UntilAsync("the leader to allow another change", Wait.Usual, async () =>
-        {
-            using var trial = await http.PostAsJsonAsync(
-                $"{urls[0]}?dryRun=true", new { name = "trial", peerUrl = "http://127.0.0.1:1", learner = true });
-            return trial.IsSuccessStatusCode
-                && (await trial.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("allowed").GetBoolean();
-        });
 
         // Only the leader reports how far the members are behind.
-        await Wait.UntilAsync("every node to store the leader's log", Wait.Usual, async () =>
+        await Wait.UntilAsync("every node to store the finished promotion", Wait.Usual, async () =>
             (await Task.WhenAll(urls.Select(url => http.GetFromJsonAsync<JsonElement>($"{url}?consistency=local"))))
+                .Where(report => !report.GetProperty("changeInProgress").GetBoolean())
                 .Any(report => report.GetProperty("members").EnumerateArray().All(member =>
                     member.TryGetProperty("entriesBehind", out var behind) && behind.GetInt64() == 0)));
     }

@@ -45,10 +45,16 @@ public sealed class MemberTests
         await cluster.StopAsync(dead);
         cluster.Join(4);
         var isThreeAlways = true;
+        List<(bool IsJoint, bool IsChanging)> steps = [];
         var votes = leader.WaitForAsync(status =>
         {
             isThreeAlways &= status.IsJoint || status.Members.Count(member => member.IsVoter) == 3;
-            return !status.IsJoint && status.Members.Any(member => member is { Node: 4, IsVoter: true });
+            if (status.Members.Any(member => member is { Node: 4, IsVoter: true }))
+            {
+                steps.Add((status.IsJoint, status.IsChanging));
+            }
+
+            return steps is [.., (_, IsChanging: false)];
         });
         var staying = Voters(leader, without: dead);
         var plan = await ChangeAsync(leader, Replace(dead, 4));
@@ -58,6 +64,7 @@ public sealed class MemberTests
         // The log is idle now: the new node is caught up and promoted all the same.
         await votes.WaitAsync(TestCluster.Patience, TestContext.Current.CancellationToken);
         Assert.True(isThreeAlways);
+        Assert.Equal([(true, true), (false, true), (false, false)], steps.Distinct());
         await cluster.VotesAsync(4);
         Assert.DoesNotContain(leader.Status.Members, member => member.Node == dead);
         await cluster.ConvergedAsync();

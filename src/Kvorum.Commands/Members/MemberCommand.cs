@@ -76,17 +76,15 @@ internal static class MemberCommand
                 StartLine.Print(MembersAnswer.Parse(answer), node, peerUrl);
             }
 
+            var isVoter = ChangeText.VotedBefore(answer, node);
             var stays = isLearner || MembersAnswer.Parse(answer).Find(node) is { Kind: "learner" };
-            var accepted = ChangeText.VotedBefore(answer, node) ? $"{node} is already a voter."
+            var accepted = isVoter ? $"{node} is already a voter."
                 : isLearner ? $"{node} is a learner."
                 : stays ? $"{node} is already a learner; promote it with 'kvorum member promote {node}'."
                 : $"{node} is a learner and will be promoted.";
             return await common.FinishAsync(
-                parsed, answer, accepted,
-                stays || ChangeText.VotedBefore(answer, node)
-                    ? null
-                    : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
-                $"{node} was promoted to voter.").ConfigureAwait(false);
+                parsed, answer, accepted, stays ? null : VoterWait(common.Wait(parsed, calls), answer, node, cancel),
+                isVoter ? accepted : $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
 
@@ -120,10 +118,10 @@ internal static class MemberCommand
                 HttpMethod.Post, MemberCalls.PathOf(node, "promote"), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
             var isVoter = ChangeText.VotedBefore(answer, node);
+            var accepted = isVoter ? $"{node} is already a voter." : $"{node} is being promoted.";
             return await common.FinishAsync(
-                parsed, answer, isVoter ? $"{node} is already a voter." : $"{node} is being promoted.",
-                isVoter ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, inPlaceOf: null, cancel),
-                $"{node} was promoted to voter.").ConfigureAwait(false);
+                parsed, answer, accepted, VoterWait(common.Wait(parsed, calls), answer, node, cancel),
+                isVoter ? accepted : $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
 
@@ -149,13 +147,14 @@ internal static class MemberCommand
             }
 
             var isDone = ChangeText.VotedBefore(answer, node) && MembersAnswer.Parse(answer).Find(gone) is null;
+            var accepted = isDone
+                ? $"{node} is already a voter and {gone} is not a member."
+                : $"{node} is a learner and will replace {gone}.";
+            var wait = common.Wait(parsed, calls);
             return await common.FinishAsync(
-                parsed, answer,
-                isDone
-                    ? $"{node} is already a voter and {gone} is not a member."
-                    : $"{node} is a learner and will replace {gone}.",
-                isDone ? null : () => common.Wait(parsed, calls).ForVoterAsync(node, gone, cancel),
-                $"{node} has replaced {gone}.").ConfigureAwait(false);
+                parsed, answer, accepted,
+                isDone ? VoterWait(wait, answer, node, cancel) : () => wait.ForVoterAsync(node, gone, cancel),
+                isDone ? accepted : $"{node} has replaced {gone}.").ConfigureAwait(false);
         });
     }
 
@@ -183,6 +182,16 @@ internal static class MemberCommand
                 new() { ["name"] = node, ["peer_url"] = text });
             return ExitCode.Done;
         });
+    }
+
+    /// <summary>A repeated command finds a voter, and waits only if its promotion may still be in progress.</summary>
+    private static Func<Task<byte[]>>? VoterWait(MemberWait wait, byte[] answer, string node, CancellationToken cancel)
+    {
+        var report = MembersAnswer.Parse(answer);
+        var mayBeInProgress = report.ChangeInProgress is not false && report.Find(node) is { Kind: "voter" };
+        return mayBeInProgress || !ChangeText.VotedBefore(answer, node)
+            ? () => wait.ForVoterAsync(node, inPlaceOf: null, cancel)
+            : null;
     }
 
     private static string MemberName(ParseResult parsed, Argument<string> argument) =>
@@ -221,6 +230,11 @@ internal static class MemberCommand
 
         Terminal.Output().Write(table);
         Console.WriteLine($"According to {report.Node}: {ChangeText.Voters(report)}.");
+        if (report.ChangeInProgress is true)
+        {
+            Console.WriteLine("A membership change is in progress. Do not stop a node until it has ended.");
+        }
+
         if (report.Members.Any(member => member.LeaderPriority is not (null or Node.NodeOptions.LeaderPriorityDefault)))
         {
             var priorities = report.Members.Select(

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Kvorum.Client;
+using Kvorum.Commands.Client;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
@@ -7,6 +8,15 @@ namespace Kvorum.Commands.Members;
 /// <summary>Follows a change of members until it is done, and says on stderr how far it is.</summary>
 internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 {
+    private const string InProgress = "the membership change is still in progress";
+
+    /// <summary>Why a leader of the releases up to 0.4 cannot begin a change yet.</summary>
+    private static readonly string[] BusyRefusals =
+    [
+        "another change of the membership is under way.", "the leader is new and has committed nothing yet.",
+        "leadership is being handed over.",
+    ];
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(1);
@@ -14,19 +24,26 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private TimeSpan _saidAt = TimeSpan.MinValue;
     private string _said = "";
+    private ulong? _promotionIndex;
 
     /// <summary>Until the node votes, and (with <paramref name="inPlaceOf"/>) the other one is gone.</summary>
     public Task<byte[]> ForVoterAsync(string name, string? inPlaceOf, CancellationToken cancel) => ForAsync(
-        report => report.Find(name) is { Kind: "voter" } && (inPlaceOf is null || report.Find(inPlaceOf) is null),
-        report => StateOf(report, name, inPlaceOf),
+        async report =>
+            report.Find(name) is { Kind: "voter" } voter && (inPlaceOf is null || report.Find(inPlaceOf) is null)
+                ? await PendingStepAsync(report, voter, cancel).ConfigureAwait(false)
+                : StateOf(report, name, inPlaceOf),
         (inPlaceOf is null ? $"{name} will be promoted" : $"{name} will replace {inPlaceOf}")
             + " once it catches up; see 'kvorum member list' for progress",
         cancel);
 
     /// <summary>Until the node is no member any more.</summary>
     public Task<byte[]> ForRemovalAsync(string name, CancellationToken cancel) => ForAsync(
-        report => report.Find(name) is null,
-        report => report.Find(name) is { Kind: "leaving" } ? $"{name} is leaving" : $"{name} is still a member",
+        report => Task.FromResult(report.Find(name) switch
+        {
+            null => report.ChangeInProgress is true ? InProgress : null,
+            { Kind: "leaving" } => $"{name} is leaving",
+            _ => $"{name} is still a member",
+        }),
         $"the removal of {name} continues; see 'kvorum member list' for progress",
         cancel);
 
@@ -36,15 +53,39 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
         { IsConnected: false, Kind: not "voter" } => $"{name} is a learner, not connected: is it running?",
         { Kind: "voter" } when inPlaceOf is not null && report.Find(inPlaceOf) is { Kind: var kind } =>
             $"{name} is a voter, {inPlaceOf} is {(kind == "leaving" ? kind : "still a member")}",
-        { Kind: "voter" } => $"{name} is a voter",
         { Kind: "learner" } => $"{name} remains a learner; promote it with 'kvorum member promote {name}'",
         { EntriesBehind: { } behind } => $"{name} is a learner, {ChangeText.Number(behind)} entries behind",
         _ => $"{name} is a learner",
     };
 
+    /// <summary>
+    /// A node is listed as a voter from the start of its promotion. The cluster can rely on it only once that is
+    /// committed and the node has stored it, which the other voters do not wait for.
+    /// </summary>
+    private async Task<string?> PendingStepAsync(MembersReport report, MemberReport voter, CancellationToken cancel)
+    {
+        if (report.ChangeInProgress ?? await IsLeaderBusyAsync(voter.Name, cancel).ConfigureAwait(false))
+        {
+            return InProgress;
+        }
+
+        _promotionIndex ??= voter.MatchIndex + voter.EntriesBehind;
+        return voter is { IsConnected: true, EntriesBehind: > 0 } && voter.MatchIndex < _promotionIndex
+            ? $"{voter.Name} has not stored its promotion yet"
+            : null;
+    }
+
+    /// <summary>Releases up to 0.4 show a change in progress only by refusing the next, also in a dry run.</summary>
+    private async Task<bool> IsLeaderBusyAsync(string member, CancellationToken cancel)
+    {
+        var trial = await calls.ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(member), isDryRun: true, null, cancel)
+            .ConfigureAwait(false);
+        return NodeResponse.Read<ChangeResult>(trial).Refusal is { } refusal && BusyRefusals.Contains(refusal);
+    }
+
+    /// <param name="pendingOf">What is still missing; null when the change is done.</param>
     private async Task<byte[]> ForAsync(
-        Func<MembersReport, bool> isDone, Func<MembersReport, string> stateOf, string otherwise,
-        CancellationToken cancel)
+        Func<MembersReport, Task<string?>> pendingOf, string otherwise, CancellationToken cancel)
     {
         while (true)
         {
@@ -52,12 +93,12 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             try
             {
                 var (report, body) = await calls.ListAsync(cancel).ConfigureAwait(false);
-                if (isDone(report))
+                if (await pendingOf(report).ConfigureAwait(false) is not { } pending)
                 {
                     return body;
                 }
 
-                state = stateOf(report);
+                state = pending;
             }
             catch (KvorumUnavailableException)
             {

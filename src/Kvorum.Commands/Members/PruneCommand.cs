@@ -45,6 +45,11 @@ internal static class PruneCommand
                 report = await RemoveAsync(calls, removed, done, cancel).ConfigureAwait(false);
             }
 
+            if (!isDryRun && report.ChangeInProgress is true) // An interrupted run may have begun the last removal.
+            {
+                await new MemberWait(calls, WaitLimit).ForRemovalAsync(unwanted[^1], cancel).ConfigureAwait(false);
+            }
+
             OutputFormat.PrintDone(
                 parsed.Format(),
                 $"{(isDryRun ? "Would remove" : "Removed")} {ListOf(removed)}. Now: {ChangeText.Voters(report)}.",

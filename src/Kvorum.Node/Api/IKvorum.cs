@@ -368,6 +368,9 @@ public sealed record NodeStatus
     /// <summary>The voters are changing: decisions need a majority of the old and of the new ones.</summary>
     public bool IsJoint { get; init; }
 
+    /// <summary>The membership is joint, or this node does not know it to be committed.</summary>
+    internal bool IsChanging { get; init; }
+
     /// <summary>
     /// The corruption or loss found in the data directory at startup, for which this node gave up its vote; null if
     /// there was none. It contains file names, so show it only to operators.

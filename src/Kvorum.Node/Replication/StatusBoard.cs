@@ -95,6 +95,7 @@ internal sealed class StatusBoard
             Mending = null,
             IsRemoved = raft.IsRemoved,
             IsJoint = raft.Membership.IsJoint,
+            IsChanging = raft.IsChanging,
             Incarnation = _ledger.Identity.Incarnation,
             Incarnations = _ledger.Incarnations,
             Members = Members(raft),

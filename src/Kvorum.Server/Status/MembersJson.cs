@@ -62,7 +62,7 @@ internal static class MembersJson
         return new MembersReport(
             IdText(status.ClusterId), status.Name, status.Leader is { } leader ? directory.NameOf(leader) : null,
             status.Term, QuorumOf(voters), ToleratedOf(voters),
-            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)]);
+            [.. members.OrderBy(member => member.Name, StringComparer.Ordinal)], ChangeInProgress: status.IsChanging);
     }
 
     public static ChangePlan PlanOf(MemberDirectory directory, MemberChangePlan plan, MemberAddress? added)

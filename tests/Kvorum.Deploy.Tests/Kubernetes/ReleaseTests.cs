@@ -98,9 +98,10 @@ public sealed class ReleaseTests(ControlPlane plane)
         await release.UpgradeAsync("--set=replicaCount=3", "--wait");
         var members = await release.SettleAsync(3);
 
-        // The last promotion needs pod 0 until it is committed. Only then does the leader accept another change.
+        // The last promotion needs pod 0 until it is committed.
         await release.UntilAsync("the end of the promotion", async () =>
-            await release[0].Container.ExecAsync(["kvorum", "member", "remove", "kvorum-2", "--dry-run"]) is (0, _));
+            await release[0].Container.ExecAsync(["kvorum", "member", "list", "--output=json"]) is (0, var list)
+            && list.Contains("\"change_in_progress\": false", StringComparison.Ordinal));
 
         // Pod 0 finds no cluster, and must neither form one nor wait for one for ever.
         await Task.WhenAll(release.StopAsync(0), release.StopAsync(1), release.StopAsync(2));

@@ -98,7 +98,7 @@ public sealed partial class JsonDocumentTests
             "isLeader":false,"peerUrl":"http://127.0.0.1:2390","clientUrls":[],"isConnected":true,"mayVote":true,
             "leaderPriority":5,"replaces":"n3","matchIndex":1,"entriesBehind":1},{"name":"n3","id":"0000000000000003",
             "kind":"voter","isLeader":false,"peerUrl":"http://127.0.0.1:2400","clientUrls":[],"isConnected":false,
-            "mayVote":true,"matchIndex":0,"entriesBehind":2}]}
+            "mayVote":true,"matchIndex":0,"entriesBehind":2}],"changeInProgress":false}
             """);
         await PinAsync(host.GetAsync("/v1/leader"), """
             200 no-store {"leader":"n1","term":3,"clientUrl":"http://127.0.0.1:2379","preferred":"n2"}
@@ -133,7 +133,8 @@ public sealed partial class JsonDocumentTests
             "members":[{"name":"n1","id":"0000000000000001","kind":"voter","isLeader":false,
             "peerUrl":"http://127.0.0.1:2380","clientUrls":["http://127.0.0.1:2379"],"isConnected":true,"mayVote":true,
             "leaderPriority":1},{"name":"n3","id":"0000000000000003","kind":"voter","isLeader":false,
-            "peerUrl":"http://127.0.0.1:2400","clientUrls":[],"isConnected":false,"mayVote":true}]}
+            "peerUrl":"http://127.0.0.1:2400","clientUrls":[],"isConnected":false,"mayVote":true}],
+            "changeInProgress":false}
             """);
     }
 

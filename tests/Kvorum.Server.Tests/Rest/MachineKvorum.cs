@@ -61,6 +61,8 @@ internal sealed class MachineKvorum : IKvorum, IDisposable
 
     public List<Consistency> Reads { get; } = [];
 
+    public bool IsChanging { get; set; }
+
     public NodeStatus Status
     {
         get
@@ -73,6 +75,7 @@ internal sealed class MachineKvorum : IKvorum, IDisposable
                     Node = Self,
                     Name = "n1",
                     Incarnation = 7,
+                    IsChanging = IsChanging,
                     Role = Role,
                     Term = 3,
                     Leader = Leader,

@@ -20,6 +20,7 @@ public sealed class RestMembersTests
             IsJoining = true,
         });
         host.Kvorum.Members[2] = host.Kvorum.Members[2] with { IsLeaving = true };
+        host.Kvorum.IsChanging = true;
 
         using var answer = await host.GetAsync("/v1/members");
 
@@ -29,6 +30,7 @@ public sealed class RestMembersTests
         Assert.Equal("n1", json.GetProperty("leader").GetString());
         Assert.Equal(2, json.GetProperty("quorum").GetInt32());
         Assert.Equal(1, json.GetProperty("failuresTolerated").GetInt32());
+        Assert.True(json.GetProperty("changeInProgress").GetBoolean());
         var members = json.GetProperty("members").EnumerateArray().ToArray();
         Assert.Equal(
             """{"name":"n1","id":"0000000000000001","kind":"voter","isLeader":true,"""

@@ -21,6 +21,7 @@ public sealed class MemberCommandTests
         await Wait.UntilAsync("the learner is in sync", Wait.Usual, async () => await fresh.StateAsync() is not null);
         var promoted = await JsonAsync(cluster, "member", "promote", fresh.Name);
         Assert.Contains("n4", Names(promoted, "voters_after"));
+        Assert.False(promoted.GetProperty("change_in_progress").GetBoolean());
         Assert.Equal(4, (await JsonAsync(cluster, "member", "list")).GetProperty("members").GetArrayLength());
 
         var moved = await JsonAsync(cluster, "leader", "move", "n4");
