@@ -132,20 +132,25 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             return;
         }
 
-        Log.StopsAsAsked(_logger);
-        if (Volatile.Read(ref _failure) is null)
-        {
-            await HandOverAsync(handOverMax).ConfigureAwait(false);
-        }
-
-        _inbox.Close(Asked);
         try
         {
-            await _transport.StopAsync().ConfigureAwait(false);
+            Log.StopsAsAsked(_logger);
+            if (Volatile.Read(ref _failure) is null)
+            {
+                await HandOverAsync(handOverMax).ConfigureAwait(false);
+            }
         }
         finally
         {
-            Close();
+            _inbox.Close(Asked);
+            try
+            {
+                await _transport.StopAsync().ConfigureAwait(false);
+            }
+            finally
+            {
+                Close();
+            }
         }
     }
 
@@ -357,7 +362,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     };
 
     /// <summary>Stops the replica by itself: nothing more is decided, written or acknowledged.</summary>
-    private void Fail(Exception error)
+    internal void Fail(Exception error)
     {
         if (Interlocked.CompareExchange(ref _failure, error, null) is not null)
         {
@@ -365,12 +370,18 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
 
         var file = Path.Combine(_options.DataPath, "flight.txt");
-        Log.Stops(_logger, error, error.Message, file);
-        _inbox.Close(error.Message);
-        _board.Stop(error.Message);
-        SaveFlight(file);
-        _executor.Queue(new AfterFailure(this));
-        _events?.Stopped(error.Message);
+        try
+        {
+            Log.Stops(_logger, error, error.Message, file);
+        }
+        finally
+        {
+            _inbox.Close(error.Message);
+            _board.Stop(error.Message);
+            SaveFlight(file);
+            _executor.Queue(new AfterFailure(this));
+            _events?.Stopped(error.Message);
+        }
     }
 
     private void SaveFlight(string file)

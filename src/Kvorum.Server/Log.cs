@@ -197,4 +197,10 @@ internal static partial class Log
 
     [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed unexpectedly; restarting it.")]
     public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
+
+    [LoggerMessage(2870, LogLevel.Error, "Background job {Job} failed unexpectedly (failure {Count} since the start).")]
+    public static partial void JobFailed(this ILogger logger, Exception error, string job, long count);
+
+    [LoggerMessage(2871, LogLevel.Warning, "Background job {Job} has not ended; the node stops without it.")]
+    public static partial void JobNotStopped(this ILogger logger, string job);
 }

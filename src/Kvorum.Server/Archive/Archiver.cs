@@ -7,7 +7,7 @@ namespace Kvorum.Server.Archive;
 /// Runs the log shipper, the full backups and the watch, each on a thread of its own, because a mount may block it for
 /// ever. No failure reaches the node.
 /// </summary>
-internal sealed class Archiver(ArchiveTarget target)
+internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan FullBackupPoll = TimeSpan.FromMilliseconds(100);
@@ -29,7 +29,8 @@ internal sealed class Archiver(ArchiveTarget target)
             ? open(BucketUrl.Parse(settings.Location))
             : new DirectoryStore(settings.Location);
         return new Archiver(
-            new ArchiveTarget(options, settings, store, node, context.Time, logger) { Members = context.Members });
+            new ArchiveTarget(options, settings, store, node, context.Time, logger) { Members = context.Members },
+            context.Jobs);
     }
 
     public ArchiveStatus Status()
@@ -44,24 +45,26 @@ internal sealed class Archiver(ArchiveTarget target)
         using var abandon = new CancellationTokenSource();
         var (shipper, backups, cancel) = (new LogShipper(target), new FullBackups(target), abandon.Token);
         var running = Task.WhenAll(
-            StartAsync(() =>
+            StartAsync(Job.ArchiveLog, () =>
             {
                 Repeat(() => shipper.Step(cancel), isFullBackup: false, stop);
                 shipper.Stop(cancel);
             }),
-            StartAsync(() =>
+            StartAsync(Job.ArchiveCheck, () =>
             {
                 for (var watch = new ArchiveWatch(target); !stop.WaitHandle.WaitOne(Tick);)
                 {
                     watch.Step(stop);
                 }
             }),
-            StartAsync(() => Repeat(StepBackups, isFullBackup: true, stop)));
+            StartAsync(Job.ArchiveFullBackup, () => Repeat(StepBackups, isFullBackup: true, stop)));
         await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await running.WaitAsync(FinishMax, CancellationToken.None)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await abandon.CancelAsync().ConfigureAwait(false);
         target.Store.Dispose();
+
+        Task StartAsync(Job job, Action work) => jobs.RunAsync(job, _ => OnThreadAsync(work), stop);
 
         TimeSpan StepBackups()
         {
@@ -70,7 +73,7 @@ internal sealed class Archiver(ArchiveTarget target)
         }
     }
 
-    private static Task StartAsync(Action work) =>
+    private static Task OnThreadAsync(Action work) =>
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private void Repeat(Func<TimeSpan> step, bool isFullBackup, CancellationToken stop)

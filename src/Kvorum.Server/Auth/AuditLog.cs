@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// dropped; other events that do not fit are counted in a later line. Lines that cannot be written stay queued. The
 /// file is reopened for each batch, so it can be rotated by renaming.
 /// </summary>
-internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
+internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, TimeProvider time)
 {
     /// <summary>For queued lines and reservations. One reservation may exceed it, or it could never be made.</summary>
     public const int PendingBytesMax = 16 << 20;
@@ -46,10 +46,10 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
     public bool IsFailing => _isFailing;
 
     /// <exception cref="ArgumentException">The file cannot be written.</exception>
-    public static AuditLog? Open(AuthOptions options, ILogger logger, TimeProvider time)
+    public static AuditLog? Open(AuthOptions options, JobRunner jobs, ILogger logger, TimeProvider time)
     {
         var log = options.AuditLogPath is { } typed
-            ? new AuditLog(Path.GetFullPath(TypedPath.ResolveOption("--audit-log", typed)), logger, time)
+            ? new AuditLog(Path.GetFullPath(TypedPath.ResolveOption("--audit-log", typed)), jobs, logger, time)
             : null;
         return log?.TryAppend([]) is { } problem ? throw new ArgumentException($"--audit-log: {problem}") : log;
     }
@@ -96,7 +96,7 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
             if (_flushed is null)
             {
                 _flushed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                ThreadPool.UnsafeQueueUserWorkItem(static log => log.Flush(), this, preferLocal: false);
+                ThreadPool.UnsafeQueueUserWorkItem(static log => log.FlushAsJob(), this, preferLocal: false);
             }
 
             flushed = _flushed.Task;
@@ -168,6 +168,12 @@ internal sealed class AuditLog(string path, ILogger logger, TimeProvider time)
         _ = isWritable && TryWriteBatch();
         flushed?.SetResult();
     }
+
+    private void FlushAsJob() => _ = jobs.RunOnceAsync(Job.AuditFlush, () =>
+    {
+        Flush();
+        return Task.CompletedTask;
+    });
 
     /// <returns>False if the batch is kept for another attempt.</returns>
     private bool TryWriteBatch()

@@ -51,29 +51,23 @@ internal sealed class MembershipWatch(
 
     public async Task RunAsync(CancellationToken stop)
     {
-        try
+        while (!_removed.Task.IsCompleted)
         {
-            while (!_removed.Task.IsCompleted)
-            {
-                // A lone member cannot be removed, so it need not wake an idle process as often.
-                var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status && !IsToldWrong(status)
-                    && _noteFormat >= status.RequiredVersion;
-                await Task.Delay(isAlone ? 4 * Interval : Interval, time, stop).ConfigureAwait(false);
-                LookForRemoval();
-                UpdateNoteFormat();
-                await TellAddressesAsync(stop).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops.
+            // A lone member cannot be removed, so it need not wake an idle process as often.
+            var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status && !IsToldWrong(status)
+                && _noteFormat >= status.RequiredVersion;
+            await Task.Delay(isAlone ? 4 * Interval : Interval, time, stop).ConfigureAwait(false);
+            LookForRemoval();
+            UpdateNoteFormat();
+            await TellAddressesAsync(stop).ConfigureAwait(false);
         }
     }
 
     /// <summary>An old machine stops serving as soon as it is told, before it can elect a leader with others.</summary>
-    public async Task FollowAsync(Replacement replacement, RequestGate gate)
+    public async Task FollowAsync(Replacement replacement, RequestGate gate, CancellationToken stop)
     {
-        var first = await Task.WhenAny(replacement.Heard, replacement.Removal.Task).ConfigureAwait(false);
+        var first = await Task.WhenAny(replacement.Heard, replacement.Removal.Task).WaitAsync(stop)
+            .ConfigureAwait(false);
         var text = await first.ConfigureAwait(false);
         gate.Close(first == replacement.Heard ? "its cluster was replaced" : "it was removed from its cluster");
         End(first == replacement.Heard ? text : RemovalText($"reported by {text}"));

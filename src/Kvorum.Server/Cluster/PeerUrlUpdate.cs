@@ -18,34 +18,27 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
 
     public async Task RunAsync(CancellationToken stop)
     {
-        try
+        for (var turn = 0; ; turn++)
         {
-            for (var turn = 0; ; turn++)
+            await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
+            var status = context.Status;
+            if (status.Leader is not null || context.Members.PeerUrlOf(status.Node) == _own || !hasOldPeer())
             {
-                await Task.Delay(2 * context.Options.ElectionTimeout, context.Time, stop).ConfigureAwait(false);
-                var status = context.Status;
-                if (status.Leader is not null || context.Members.PeerUrlOf(status.Node) == _own || !hasOldPeer())
-                {
-                    continue;
-                }
-
-                string[] others =
-                [
-                    .. status.Members.Where(member => member.Node != status.Node)
-                        .Select(member => context.Members.ClientUrlBetweenNodes(member.Node)).OfType<string>(),
-                ];
-                var problem = others.Length == 0
-                    ? "no other member's client URL is known"
-                    : await UpdateAsync(others[turn % others.Length], stop).ConfigureAwait(false);
-                if (problem is not null && _failures.IsWorthLogging("not updated"))
-                {
-                    logger.PeerUrlNotUpdated(MemberUrl.WithPort(_own), problem, status.Name);
-                }
+                continue;
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops.
+
+            string[] others =
+            [
+                .. status.Members.Where(member => member.Node != status.Node)
+                    .Select(member => context.Members.ClientUrlBetweenNodes(member.Node)).OfType<string>(),
+            ];
+            var problem = others.Length == 0
+                ? "no other member's client URL is known"
+                : await UpdateAsync(others[turn % others.Length], stop).ConfigureAwait(false);
+            if (problem is not null && _failures.IsWorthLogging("not updated"))
+            {
+                logger.PeerUrlNotUpdated(MemberUrl.WithPort(_own), problem, status.Name);
+            }
         }
     }
 

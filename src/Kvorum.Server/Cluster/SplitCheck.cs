@@ -24,22 +24,15 @@ internal sealed class SplitCheck(ServerContext context, MemberNote note, Replace
     public async Task RunAsync(CancellationToken stop)
     {
         Dictionary<string, int> rounds = [];
-        try
+        while (true)
         {
-            while (true)
-            {
-                var asked = await Task.WhenAll(Absent().Select(member => AskAsync(member, stop))).ConfigureAwait(false);
-                Finding[] found = [.. asked.Append(Called(replacement.TakeForeignCaller())).OfType<Finding>()];
+            var asked = await Task.WhenAll(Absent().Select(member => AskAsync(member, stop))).ConfigureAwait(false);
+            Finding[] found = [.. asked.Append(Called(replacement.TakeForeignCaller())).OfType<Finding>()];
 
-                rounds = found.DistinctBy(finding => finding.Key)
-                    .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
-                _findings = [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)];
-                await Task.Delay(Interval, context.Time, stop).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops.
+            rounds = found.DistinctBy(finding => finding.Key)
+                .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
+            _findings = [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)];
+            await Task.Delay(Interval, context.Time, stop).ConfigureAwait(false);
         }
     }
 

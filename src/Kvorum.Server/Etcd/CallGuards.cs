@@ -32,7 +32,7 @@ internal sealed class CallGuards(ServerContext context)
             _guards.Add(guard);
             using (ExecutionContext.SuppressFlow()) // The timer outlives this call.
             {
-                _timer ??= context.Time.CreateTimer(_ => Tick(), null, period, period);
+                _timer ??= context.Jobs.ClockFor(Job.StreamGuards).CreateTimer(_ => Tick(), null, period, period);
             }
 
             return guard;

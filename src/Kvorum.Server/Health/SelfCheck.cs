@@ -34,35 +34,19 @@ internal sealed partial class SelfCheck(
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Interval, context.Time);
-        try
+        while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
         {
-            while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
-            {
-                Check();
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops.
+            Check();
         }
     }
 
     private void Check()
     {
-        try
-        {
-            var own = StatusRoutes.OwnReport(context, sources, _forecasts);
-            var (window, sample) = (_window, Sample.Of(context, own));
-            _window = [.. window.TakeLast(_windowSamples - 1), sample];
-            _forecasts = Forecast(sample, own);
-            Log(Report(window, sample, own).Problems);
-        }
-#pragma warning disable CA1031 // One failed check must not end all later ones unnoticed.
-        catch (Exception error)
-#pragma warning restore CA1031
-        {
-            LogFailure(logger, error);
-        }
+        var own = StatusRoutes.OwnReport(context, sources, _forecasts);
+        var (window, sample) = (_window, Sample.Of(context, own));
+        _window = [.. window.TakeLast(_windowSamples - 1), sample];
+        _forecasts = Forecast(sample, own);
+        Log(Report(window, sample, own).Problems);
     }
 
     private SelfReport Report(Sample[] window, Sample now, NodeReport own)
@@ -110,9 +94,6 @@ internal sealed partial class SelfCheck(
 
     [LoggerMessage(EventId = 2860, Message = "Problem {Code}: {What} {ToDo}")]
     private static partial void LogProblem(ILogger logger, LogLevel level, string code, string what, string toDo);
-
-    [LoggerMessage(2862, LogLevel.Error, "The self-check failed unexpectedly.")]
-    private static partial void LogFailure(ILogger logger, Exception error);
 
     [LoggerMessage(2861, LogLevel.Information, "Problem {Code} of {Node} has ended.")]
     private static partial void LogResolved(ILogger logger, string code, string node);

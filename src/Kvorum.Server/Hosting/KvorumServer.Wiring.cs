@@ -29,8 +29,12 @@ public sealed partial class KvorumServer
         StartAsync(options, loggers, TimeProvider.System, cancel);
 
     /// <summary>The same with the clock of the program around the node.</summary>
+    internal static Task<KvorumServer> StartAsync(
+        ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel) =>
+        StartAsync(options, new JobRunner(loggers.CreateLogger<KvorumServer>(), time), loggers, time, cancel);
+
     internal static async Task<KvorumServer> StartAsync(
-        ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
+        ServerOptions options, JobRunner jobs, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         options = await Task.Run(() => NodeStart.Prepare(OptionCheck.Resolve(options), logger, cancel), cancel)
@@ -53,13 +57,13 @@ public sealed partial class KvorumServer
         Listeners.RequireFree("listen-metrics-urls", options.ClientPort.MetricsUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
-        var tls = new ServerTls(options, logger, time);
+        var tls = new ServerTls(options, logger, jobs.ClockFor(Job.CertificateReload));
         var start = new NodeStart(options, tls, logger, time);
         try
         {
-            var audit = AuditLog.Open(options.Auth, logger, time);
+            var audit = AuditLog.Open(options.Auth, jobs, logger, time);
             var note = await start.RunAsync(cancel).ConfigureAwait(false);
-            var server = await StartAsync(options, note, audit, tls, loggers, time, cancel).ConfigureAwait(false);
+            var server = await StartAsync(options, note, audit, tls, jobs, loggers, time, cancel).ConfigureAwait(false);
             server._walLock = start.WalLock;
             return server;
         }
@@ -72,20 +76,21 @@ public sealed partial class KvorumServer
     }
 
     private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, MemberNote note, AuditLog? audit, ServerTls tls, ILoggerFactory loggers,
+        ServerOptions options, MemberNote note, AuditLog? audit, ServerTls tls, JobRunner jobs, ILoggerFactory loggers,
         TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
-        var lab = options.Lab is null ? null : new FaultLab(options, recording, logger, time);
+        var lab = options.Lab is null ? null : new FaultLab(options, recording, jobs, logger, time);
         var replacement = new Replacement(options, note);
-        var host = new NodeHost(options, () => OpenNode(options, note, tls, replacement, recording, lab, loggers, time))
+        var host = new NodeHost(
+            options, () => OpenNode(options, note, tls, replacement, recording, lab, jobs, loggers, time))
         {
             Lab = lab,
         };
         await host.OpenFirstAsync(cancel).ConfigureAwait(false);
         replacement.Status = () => host.Node.Status;
-        var context = NewContext(options, note, host, tls, recording, audit, loggers, time);
+        var context = NewContext(options, note, host, tls, recording, audit, jobs, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
         var archiver = Archiver.Of(context, () => host.Node, logger);
@@ -98,7 +103,7 @@ public sealed partial class KvorumServer
             Tls = tls.Peers,
         };
         watch.Follow(host.Node);
-        _ = watch.FollowAsync(replacement, context.Gate);
+        jobs.Start(Job.ReplacementWatch, stop => watch.FollowAsync(replacement, context.Gate, stop));
         var clients = options.ListenClientUrls.Count == 0
             ? null
             : Listeners.BuildClients(
@@ -115,14 +120,7 @@ public sealed partial class KvorumServer
                     .ConfigureAwait(false);
             }
 
-            var stop = server._watchStop.Token;
-            server._watching = Task.WhenAll(
-                new Figures(context, sources).RunAsync(stop), context.Gate.Monitor.RunAsync(stop),
-                new PeerUrlUpdate(context, () => host.Transport.HasOldPeer(), logger).RunAsync(stop),
-                audit?.RunAsync(stop) ?? Task.CompletedTask, RestoreRecord.MoveBesideAsync(context, logger, stop),
-                backups?.RunAsync(stop) ?? Task.CompletedTask, mirror?.RunAsync(stop) ?? Task.CompletedTask,
-                archiver?.RunAsync(stop) ?? Task.CompletedTask, selfCheck.RunAsync(stop), watch.RunAsync(stop),
-                context.RunBudgetAsync(stop), splits.RunAsync(stop));
+            server.StartJobs(backups, mirror, archiver, splits);
             server.LogUrls(options);
             return server;
         }
@@ -135,12 +133,12 @@ public sealed partial class KvorumServer
 
     private static ServerContext NewContext(
         ServerOptions options, MemberNote note, NodeHost host, ServerTls tls, Recording recording, AuditLog? audit,
-        ILoggerFactory loggers, TimeProvider time)
+        JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var gate = new RequestGate(
             host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
         var members = new MemberDirectory(gate, options, note.Members, node => host.Transport.ClientUrlsOf(node));
-        return new ServerContext(options, gate, members, recording, NewMemberClient, time);
+        return new ServerContext(options, gate, members, recording, NewMemberClient, jobs, time);
 
         HttpClient NewMemberClient() => MemberClient.Create(new MemberToken(() => gate.Auth, time)
         {
@@ -168,7 +166,7 @@ public sealed partial class KvorumServer
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
     private static NodeHost.Parts OpenNode(
         ServerOptions options, MemberNote note, ServerTls tls, Replacement replacement, Recording recording,
-        FaultLab? lab, ILoggerFactory loggers, TimeProvider time)
+        FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var transport = new PeerTransport(
             new PeerTransportOptions
@@ -180,6 +178,7 @@ public sealed partial class KvorumServer
                 AdvertiseClientUrls = options.AdvertiseClientUrls,
                 Tls = tls.Peers,
                 Replacement = replacement,
+                Jobs = jobs,
             },
             loggers.CreateLogger<PeerTransport>(),
             time);
@@ -191,6 +190,25 @@ public sealed partial class KvorumServer
         };
         var node = KvorumNode.Open(settings, lab?.Around(transport) ?? transport, lab?.Clock ?? time, loggers);
         return new(node, transport, Listeners.BuildPeers(options.ListenPeerUrls, transport, loggers));
+    }
+
+    private void StartJobs(BackupSchedule? backups, RedisMirror? mirror, Archiver? archiver, SplitCheck splits)
+    {
+        var (jobs, gate) = (_context.Jobs, _context.Gate);
+        var urlUpdate = new PeerUrlUpdate(_context, () => Transport.HasOldPeer(), _logger);
+        jobs.KeepsFailing += StopIfUnsafe;
+        jobs.Start(Job.DashboardMetrics, new Figures(_context, Sources).RunAsync);
+        jobs.Start(Job.AuthMonitor, stop => gate.Monitor.RunAsync(jobs, stop));
+        jobs.Start(Job.PeerUrlUpdate, urlUpdate.RunAsync);
+        jobs.Start(Job.AuditFlush, gate.Audit is { } audit ? audit.RunAsync : null);
+        jobs.Start(Job.RestoreRecord, stop => RestoreRecord.MoveBesideAsync(_context, _logger, stop));
+        jobs.Start(Job.ScheduledBackup, backups is null ? null : backups.RunAsync);
+        jobs.Start(Job.Mirror, mirror is null ? null : mirror.RunAsync);
+        jobs.Start(Job.Archive, archiver is null ? null : archiver.RunAsync);
+        jobs.Start(Job.SelfCheck, SelfCheck.RunAsync);
+        jobs.Start(Job.MembershipWatch, _watch.RunAsync);
+        jobs.Start(Job.MemoryBudget, _context.RunBudgetAsync);
+        jobs.Start(Job.SplitCheck, splits.RunAsync);
     }
 
     private void LogUrls(ServerOptions options)

@@ -18,9 +18,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     private readonly MembershipWatch _watch;
     private readonly ServerTls _tls;
     private readonly ILogger _logger;
-    private readonly CancellationTokenSource _watchStop = new();
     private readonly Lock _stopLock = new();
-    private Task _watching = Task.CompletedTask;
     private Task? _stopping;
     private IDisposable? _walLock;
 
@@ -119,41 +117,43 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     private async Task StopOnceAsync()
     {
-        _logger.Draining(_context.Options.Name);
-        _context.Lifetime.BeginDraining();
-        await _watchStop.CancelAsync().ConfigureAwait(false);
-        await _watching.ConfigureAwait(false);
-        if (_clients is not null)
+        var shutdown = new Shutdown();
+        shutdown.Run(() => _logger.Draining(_context.Options.Name));
+        shutdown.Run(_context.Lifetime.BeginDraining);
+        await _context.Jobs.StopAsync().ConfigureAwait(false);
+        await shutdown.RunAsync(() => _clients?.StopAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        await shutdown.RunAsync(InProcess.CloseAsync).ConfigureAwait(false);
+        await shutdown.RunAsync(CloseNodeAsync).ConfigureAwait(false);
+        await shutdown.RunAsync(() => _clients?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+        foreach (var part in (IDisposable?[])[_walLock, _host.Lab, _tls, _context])
         {
-            await _clients.StopAsync().ConfigureAwait(false);
+            shutdown.Run(() => part?.Dispose());
         }
 
-        try
+        shutdown.Run(() => _context.Gate.Audit?.Close()); // Last, because its disk may hang.
+        shutdown.ThrowIfFailed();
+    }
+
+    private async Task CloseNodeAsync()
+    {
+        if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
         {
-            await InProcess.CloseAsync().ConfigureAwait(false);
-            if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
-            {
-                await _host.CloseAsync(ServerLimits.HandOverTimeout).ConfigureAwait(false);
-            }
-        }
-        finally
-        {
-            await CloseAsync().ConfigureAwait(false); // Also when the disk failed at the last moment.
+            await _host.CloseAsync(ServerLimits.HandOverTimeout).ConfigureAwait(false);
         }
     }
 
-    private async Task CloseAsync()
+    /// <summary>Without these jobs, the node would go on serving those whose access has been revoked.</summary>
+    private void StopIfUnsafe(Job job, Exception error)
     {
-        if (_clients is not null)
+        var isUnsafe = job switch
         {
-            await _clients.DisposeAsync().ConfigureAwait(false);
+            Job.AuthMonitor => _context.Gate.Auth.IsEnabled,
+            Job.CertificateReload => _tls.Clients.DemandsCertificate || _tls.Peers.DemandsCertificate,
+            _ => false,
+        };
+        if (isUnsafe && Node is { Status.Role: not NodeRole.Stopped } node)
+        {
+            node.Fail(new InvalidOperationException($"background job {job} keeps failing: {error.Message}", error));
         }
-
-        _context.Gate.Audit?.Close();
-        _host.Lab?.Dispose();
-        _tls.Dispose();
-        _walLock?.Dispose();
-        _watchStop.Dispose();
-        _context.Dispose();
     }
 }

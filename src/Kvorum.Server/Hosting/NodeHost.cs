@@ -61,17 +61,12 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     public async Task CloseAsync(TimeSpan handOverMax)
     {
         var (node, transport, peers) = Now;
-        try
-        {
-            await node.StopAsync(handOverMax).ConfigureAwait(false);
-        }
-        finally
-        {
-            // Also when the disk failed at the last moment.
-            await transport.StopAsync().ConfigureAwait(false);
-            await peers.StopAsync().ConfigureAwait(false);
-            await peers.DisposeAsync().ConfigureAwait(false);
-        }
+        var shutdown = new Shutdown();
+        await shutdown.RunAsync(() => node.StopAsync(handOverMax)).ConfigureAwait(false);
+        await shutdown.RunAsync(() => transport.StopAsync().AsTask()).ConfigureAwait(false);
+        await shutdown.RunAsync(() => peers.StopAsync()).ConfigureAwait(false);
+        await shutdown.RunAsync(() => peers.DisposeAsync().AsTask()).ConfigureAwait(false);
+        shutdown.ThrowIfFailed();
     }
 
     public sealed record Parts(KvorumNode Node, PeerTransport Transport, WebApplication Peers);

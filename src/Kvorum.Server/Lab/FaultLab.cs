@@ -21,19 +21,21 @@ internal sealed class FaultLab : IDisposable
     private volatile LabNode? _node;
     private LabNews? _news;
 
-    public FaultLab(ServerOptions options, Recording recording, ILogger logger, TimeProvider time)
+    public FaultLab(ServerOptions options, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time)
     {
         Options = options.Lab ?? new LabOptions();
         Owner = new ProcessOwner(Options.AskOwner);
         Name = options.Name;
+        Jobs = jobs;
         Disk = new BadDisk(time);
         Clock = new SkewedClock(time);
         _logger = logger;
         _time = time;
         _refusals = new RepeatedReason(time);
         _notes = new FaultNotes(options.Name, recording);
-        Faults = new FaultBook(options.Name, time, Apply, expired => _ = OnExpiredAsync(expired));
-        _upkeep = time.CreateTimer(
+        Faults = new FaultBook(
+            options.Name, jobs.ClockFor(Job.LabExpiry), Apply, expired => StartAction(() => OnExpiredAsync(expired)));
+        _upkeep = jobs.ClockFor(Job.LabUpkeep).CreateTimer(
             static lab => ((FaultLab)lab!).KeepUp(), this, LabLimits.UpkeepInterval, LabLimits.UpkeepInterval);
         logger.HasLab(Options.IsOpenToRemote ? "anyone who can reach its client port" : "anyone on this machine");
     }
@@ -44,6 +46,8 @@ internal sealed class FaultLab : IDisposable
 
     /// <summary>This node's.</summary>
     public string Name { get; }
+
+    public JobRunner Jobs { get; }
 
     public FaultBook Faults { get; }
 
@@ -77,7 +81,8 @@ internal sealed class FaultLab : IDisposable
     private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not started.");
 
     /// <summary>What the node is given in the place of its transport.</summary>
-    public ITransport Around(ITransport transport) => _transport = new FaultyTransport(transport, this, _time);
+    public ITransport Around(ITransport transport) =>
+        _transport = new FaultyTransport(transport, this, Jobs.ClockFor(Job.LabDelay));
 
     /// <summary>The node is open, and others can be asked.</summary>
     public void Begin(ServerContext context, LabNode node)
@@ -181,7 +186,9 @@ internal sealed class FaultLab : IDisposable
     }
 
     /// <summary>A fault that drops a number of messages has done so.</summary>
-    public void OnDroppedAll(Fault fault) => _ = Task.Run(() => EndAsync(fault.IsSame));
+    public void OnDroppedAll(Fault fault) => StartAction(() => Task.Run(() => EndAsync(fault.IsSame)));
+
+    public void StartAction(Func<Task> action) => _ = Jobs.RunOnceAsync(Job.LabAction, action);
 
     public void Dispose()
     {
@@ -230,7 +237,7 @@ internal sealed class FaultLab : IDisposable
             _notes.Tell(Faults.Active);
         }
 
-        _ = _node?.FollowAsync();
+        StartAction(() => _node?.FollowAsync() ?? Task.CompletedTask);
     }
 
     private void UndoPauses(IEnumerable<Fault> ended)
@@ -282,7 +289,7 @@ internal sealed class FaultLab : IDisposable
         var before = _time.GetUtcNow() - LabLimits.ProcessTime;
         if (OfThisNode().Any(IsOver))
         {
-            _ = ReleaseAsync(Name, IsOver);
+            StartAction(() => ReleaseAsync(Name, IsOver));
         }
 
         bool IsOver(Fault fault) => fault.Kind.NeedsOwner && fault.Started < before;

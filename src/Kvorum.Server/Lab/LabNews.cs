@@ -41,7 +41,8 @@ internal sealed class LabNews : IDisposable
         _logger = logger;
         Miss(lab.Others); // Whoever runs already knows what there is.
         _again = time.CreateTimer(
-            static news => _ = ((LabNews)news!).TellAgainAsync(), this, TimeSpan.Zero, LabLimits.TellAgainAfter);
+            state => _ = lab.Jobs.RunOnceAsync(Job.LabSync, TellAgainAsync),
+            null, TimeSpan.Zero, LabLimits.TellAgainAfter);
     }
 
     /// <summary>Tells everybody else, at the same time.</summary>

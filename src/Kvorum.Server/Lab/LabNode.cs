@@ -25,7 +25,7 @@ internal sealed class LabNode : IDisposable
         _host = host;
         _context = context;
         _logger = logger;
-        _ = WatchAsync(host.Node);
+        lab.StartAction(() => WatchAsync(host.Node));
     }
 
     public bool IsRunning { get; private set; } = true;
@@ -116,7 +116,7 @@ internal sealed class LabNode : IDisposable
 
         IsRunning = true;
         _context.Gate.Open(_host.Node);
-        _ = WatchAsync(_host.Node);
+        _lab.StartAction(() => WatchAsync(_host.Node));
     }
 
     private void NotOpened(Exception error)

@@ -62,29 +62,22 @@ internal sealed partial class PeerLink
         }
     }
 
-    private async Task OfferReverseAsync(PeerGate gate)
+    private async Task OfferReverseAsync(PeerGate gate, CancellationToken stop)
     {
-        var stop = _stop.Token;
-        try
+        while (true)
         {
-            while (true)
+            var pause = PeerLimits.ReversePauseMin;
+            while (ReverseUrl() is not null)
             {
-                await _mayNeedReverse.WaitAsync(stop).ConfigureAwait(false);
-                var pause = PeerLimits.ReversePauseMin;
-                while (ReverseUrl() is not null)
-                {
-                    await Task.Delay(pause, TimeProvider.System, stop).ConfigureAwait(false);
-                    var wasHeard = _transport.IsListening && ReverseUrl() is { } url
-                        && await HearReverseAsync(url, gate, stop).ConfigureAwait(false);
-                    pause = wasHeard
-                        ? PeerLimits.ReversePauseMin
-                        : TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, PeerLimits.BackOffMax.Ticks));
-                }
+                await Task.Delay(pause, TimeProvider.System, stop).ConfigureAwait(false);
+                var wasHeard = _transport.IsListening && ReverseUrl() is { } url
+                    && await HearReverseAsync(url, gate, stop).ConfigureAwait(false);
+                pause = wasHeard
+                    ? PeerLimits.ReversePauseMin
+                    : TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, PeerLimits.BackOffMax.Ticks));
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The link stops.
+
+            await _mayNeedReverse.WaitAsync(stop).ConfigureAwait(false);
         }
     }
 

@@ -93,7 +93,9 @@ internal sealed partial class PeerLink
     }
 
     public void StartDialling(PeerGate gate) =>
-        _dialling = Task.Run(() => Task.WhenAll(DialAsync(gate), OfferReverseAsync(gate)));
+        _dialling = Task.Run(() => Task.WhenAll(
+            _transport.Jobs.RunAsync(Job.PeerDial, stop => DialAsync(gate, stop), _stop.Token),
+            _transport.Jobs.RunAsync(Job.PeerReverseDial, stop => OfferReverseAsync(gate, stop), _stop.Token)));
 
     /// <summary>The peer says that it is at this URL. A peer that uses TLS is never dialled without.</summary>
     public void Suggest(Uri url)
@@ -122,7 +124,8 @@ internal sealed partial class PeerLink
             {
                 if (peer.PeerUrl is { } url && (url.Host, url.Port) == (old.Host, old.Port) && url.Scheme != old.Scheme)
                 {
-                    _ = Task.Run(() => CloseIfServedAsync(dialled, url));
+                    _ = _transport.Jobs.RunOnceAsync(
+                        Job.PeerDial, () => Task.Run(() => CloseIfServedAsync(dialled, url)));
                 }
                 else
                 {
@@ -239,9 +242,8 @@ internal sealed partial class PeerLink
         dialled.Dispose();
     }
 
-    private async Task DialAsync(PeerGate gate)
+    private async Task DialAsync(PeerGate gate, CancellationToken stop)
     {
-        var stop = _stop.Token;
         var backOff = PeerLimits.BackOffMin;
         while (!stop.IsCancellationRequested)
         {

@@ -36,6 +36,7 @@ internal sealed class PeerTransport : ITransport
     public PeerTransport(PeerTransportOptions options, ILogger logger, TimeProvider time)
     {
         _options = options;
+        Jobs = options.Jobs ?? new JobRunner(logger, time);
         _logger = logger;
         _time = time;
         _strangers = new RepeatedReason(time);
@@ -51,6 +52,8 @@ internal sealed class PeerTransport : ITransport
 
     /// <summary>A node dials before its port is open. Until then, peers that fail to dial back just wait.</summary>
     public bool IsListening { get; set; }
+
+    public JobRunner Jobs { get; }
 
     public CancellationToken Stopping => _stop.Token;
 

@@ -25,6 +25,9 @@ internal sealed record PeerTransportOptions
     /// <summary>Tells former members that their cluster was replaced, and hears it of this one.</summary>
     public Replacement? Replacement { get; init; }
 
+    /// <summary>Null for a transport without a server.</summary>
+    public JobRunner? Jobs { get; init; }
+
     /// <summary>From the first byte to the last of connecting and both hellos.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = PeerLimits.HandshakeTimeout;
 }

@@ -26,7 +26,7 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
         return subscription;
     }
 
-    public async Task RunAsync(CancellationToken stop)
+    public async Task RunAsync(JobRunner jobs, CancellationToken stop)
     {
         var (seen, proposal) = (AuthState.Empty, Task.CompletedTask);
         while (!stop.IsCancellationRequested)
@@ -50,7 +50,7 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
             var hasRoot = state.FindUser("root") is not null;
             if (state.MemberSecret == 0 && proposal.IsCompleted && hasRoot && gate.Status.Role is NodeRole.Leader)
             {
-                proposal = CreateMemberSecretAsync();
+                proposal = jobs.RunOnceAsync(Job.MemberSecret, CreateMemberSecretAsync);
             }
 
             await Task.Delay(hasRoot ? Interval : IntervalWithoutRoot, time, stop)

@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// <param name="NewMemberClient">Makes a client for requests to other members, with this node's credentials.</param>
 internal sealed record ServerContext(
     ServerOptions Options, RequestGate Gate, MemberDirectory Members, Recording Recording,
-    Func<HttpClient> NewMemberClient, TimeProvider Time) : IDisposable
+    Func<HttpClient> NewMemberClient, JobRunner Jobs, TimeProvider Time) : IDisposable
 {
     public ServerLifetime Lifetime { get; } = new(Time);
 

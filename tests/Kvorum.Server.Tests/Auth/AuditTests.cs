@@ -62,7 +62,7 @@ public sealed class AuditTests : IDisposable
     public void Events_lost_to_a_flood_are_counted_and_those_of_a_failing_disk_are_kept()
     {
         using var logs = new RecordingLoggers();
-        var log = new AuditLog(_path, logs, TimeProvider.System);
+        var log = new AuditLog(_path, new(logs, TimeProvider.System), logs, TimeProvider.System);
         File.Delete(_path);
         Directory.CreateDirectory(_path);
         log.Add(new AuditEvent("root", null, "UserAdd", "ok"));
@@ -132,7 +132,7 @@ public sealed class AuditTests : IDisposable
     public async Task A_full_queue_refuses_changes_and_keeps_those_it_admitted()
     {
         using var logs = new RecordingLoggers();
-        var log = new AuditLog(_path, logs, TimeProvider.System);
+        var log = new AuditLog(_path, new(logs, TimeProvider.System), logs, TimeProvider.System);
         var key = new byte[2_000];
         var change = new AuditEvent("\u0001", null, "DeleteRange", "ok") { Command = new Kv.DeleteRange(key, key) };
         Assert.InRange(change.ToLine(DateTimeOffset.MaxValue).Length, 12_000, change.LineBytesMax);

@@ -75,7 +75,7 @@ internal sealed class FakeKvorum : IKvorum
         var recording = new Recording("n1", time);
         var gate = new RequestGate(kvorum, metrics ?? new(), options, recording, null, NullLogger.Instance, time);
         var directory = new MemberDirectory(gate, options, members, node => clientUrlOf(node)?.Split(',') ?? []);
-        return new(options, gate, directory, recording, () => new HttpClient(), time);
+        return new(options, gate, directory, recording, () => new HttpClient(), new(NullLogger.Instance, time), time);
     }
 
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>

@@ -140,6 +140,9 @@ internal sealed class RecordingLoggers : ILoggerFactory, ILogger
 
     public IReadOnlyCollection<string> Messages => _messages;
 
+    /// <summary>Throws after recording a message that contains this.</summary>
+    public string? FailsAt { get; set; }
+
     public async Task<string> WaitForAsync(string part)
     {
         while (true)
@@ -171,6 +174,10 @@ internal sealed class RecordingLoggers : ILoggerFactory, ILogger
     {
         _messages.Enqueue($"{logLevel} {formatter(state, exception)} {exception?.Message}");
         _added.Release();
+        if (FailsAt is { } part && formatter(state, exception).Contains(part, StringComparison.Ordinal))
+        {
+            throw new InvalidOperationException("The logger failed.");
+        }
     }
 
     /// <summary>Logging goes on afterwards: an exception in a timer or thread would end the test process.</summary>

@@ -1,0 +1,179 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Runs the server's background jobs and timers, logs an exception that escapes one, and repeats it. No task that it
+/// returns ever fails. Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // The token source has no timer, and a job that hangs may use it after the stop.
+internal sealed class JobRunner(ILogger logger, TimeProvider time)
+#pragma warning restore CA1001
+{
+    /// <summary>So many failures in a row are persistent.</summary>
+    public const int FailuresMax = 10;
+
+    /// <summary>A job that ran this long before it failed again had recovered.</summary>
+    public static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>Each job is logged at most once in this time.</summary>
+    public static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
+
+    private readonly CancellationTokenSource _stop = new();
+    private readonly ConcurrentQueue<(Job Job, Task Running)> _started = new();
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Job, (long Count, long LoggedAt)> _failures = [];
+
+    /// <summary>Raised at each failure from the <see cref="FailuresMax"/>th in a row.</summary>
+    public event Action<Job, Exception>? KeepsFailing;
+
+    public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a stop waits for the jobs, in real time.</summary>
+    public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Runs as a part of every attempt, so that a test can make a job throw.</summary>
+    public Action<Job>? BeforeAttempt { get; init; }
+
+    /// <summary>Runs a job until it returns or the server stops.</summary>
+    /// <param name="run">Null if the job is not configured.</param>
+    public void Start(Job job, Func<CancellationToken, Task>? run)
+    {
+        if (run is not null)
+        {
+            _started.Enqueue((job, RunAsync(job, run, _stop.Token)));
+        }
+    }
+
+    /// <summary>Runs a job that its caller stops and awaits.</summary>
+    public async Task RunAsync(Job job, Func<CancellationToken, Task> run, CancellationToken stop)
+    {
+        var inARow = 0L;
+        while (!stop.IsCancellationRequested)
+        {
+            var began = time.GetTimestamp();
+            if (await AttemptAsync(job, () => run(stop)).ConfigureAwait(false) is not { } error
+                || stop.IsCancellationRequested)
+            {
+                return;
+            }
+
+            inARow = time.GetElapsedTime(began) < RecoveryTime ? inARow + 1 : 1;
+            Report(job, error, inARow);
+            await Task.Delay(RetryPause, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Runs work that its next trigger repeats, so a failure is only logged.</summary>
+    public async Task RunOnceAsync(Job job, Func<Task> run)
+    {
+        if (await AttemptAsync(job, run).ConfigureAwait(false) is { } error)
+        {
+            Report(job, error, inARow: 1);
+        }
+    }
+
+    /// <summary>The server's clock, with timers that run as this job.</summary>
+    public TimeProvider ClockFor(Job job) => new JobClock(this, job, time);
+
+    /// <summary>Ends the jobs of <see cref="Start"/>. What the stop interrupts is not a failure.</summary>
+    public async Task StopAsync()
+    {
+        await Task.WhenAll([_stop.CancelAsync(), .. _started.Select(started => started.Running)])
+            .WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        foreach (var (job, _) in _started.Where(started => !started.Running.IsCompleted))
+        {
+            IgnoreFailure(() => logger.JobNotStopped($"{job}"));
+        }
+    }
+
+    /// <summary>The application's logger may be what fails, and then nobody can be told.</summary>
+    private static void IgnoreFailure(Action report)
+    {
+        try
+        {
+            report();
+        }
+        catch (Exception)
+        {
+            // The job is repeated all the same.
+        }
+    }
+
+    private async Task<Exception?> AttemptAsync(Job job, Func<Task> run)
+    {
+        try
+        {
+            BeforeAttempt?.Invoke(job);
+            await run().ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception error)
+        {
+            return error;
+        }
+    }
+
+    private void Report(Job job, Exception error, long inARow)
+    {
+        if (_stop.IsCancellationRequested)
+        {
+            return;
+        }
+
+        IgnoreFailure(() => LogFailure(job, error));
+        if (inARow >= FailuresMax)
+        {
+            IgnoreFailure(() => KeepsFailing?.Invoke(job, error));
+        }
+    }
+
+    private void LogFailure(Job job, Exception error)
+    {
+        lock (_lock)
+        {
+            var (count, loggedAt) = _failures.GetValueOrDefault(job);
+            var isDue = count == 0 || time.GetElapsedTime(loggedAt) >= LogInterval;
+            _failures[job] = (count + 1, isDue ? time.GetTimestamp() : loggedAt);
+            if (isDue)
+            {
+                logger.JobFailed(error, $"{job}", count + 1);
+            }
+        }
+    }
+
+    private sealed class JobClock(JobRunner runner, Job job, TimeProvider time) : TimeProvider
+    {
+        public override long TimestampFrequency => time.TimestampFrequency;
+
+        public override TimeZoneInfo LocalTimeZone => time.LocalTimeZone;
+
+        public override long GetTimestamp() => time.GetTimestamp();
+
+        public override DateTimeOffset GetUtcNow() => time.GetUtcNow();
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            var inARow = 0L;
+            ITimer? timer = null;
+            timer = time.CreateTimer(Fire, state, dueTime, period);
+            return timer;
+
+            void Fire(object? argument)
+            {
+                try
+                {
+                    runner.BeforeAttempt?.Invoke(job);
+                    callback(argument);
+                    Volatile.Write(ref inARow, 0);
+                }
+                catch (Exception error)
+                {
+                    runner.Report(job, error, Interlocked.Increment(ref inARow));
+                    timer?.Change(runner.RetryPause, period); // No effect on a disposed timer.
+                }
+            }
+        }
+    }
+}
