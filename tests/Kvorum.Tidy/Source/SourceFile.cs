@@ -51,6 +51,14 @@ internal sealed class SourceFile(string path, string text)
         let name = member.ChildTokens().LastOrDefault(token => token.IsKind(SyntaxKind.IdentifierToken))
         select ($"{owner}.{name}", LineOf(member.Span.End) - LineOf(first.SpanStart) + 1);
 
+    /// <summary>The length of each outermost type's declaration, which includes its nested types.</summary>
+    public IEnumerable<(string Name, int Lines)> Types() =>
+        from type in Declarations.OfType<TypeDeclarationSyntax>()
+        where type.Parent is not TypeDeclarationSyntax
+        let space = (type.Parent as BaseNamespaceDeclarationSyntax)?.Name
+        let lines = LineOf(type.Span.End) - LineOf(type.SpanStart) + 1
+        select ($"{space}.{type.Identifier}{type.TypeParameterList}", lines);
+
     /// <summary>Turns conditional directives into comments, or the parser would skip the inactive branches.</summary>
     private static string WithAllBranches(string code) =>
         Regex.Replace(code, "(?m)^#(?:i(?=f)|e(?=lse|lif|ndif))", "//");
