@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Kvorum.Client;
 using Kvorum.Commands.Client;
+using Kvorum.Server;
 using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
@@ -45,10 +46,15 @@ internal sealed class MemberCalls(KvorumClient cluster)
     {
         var call = isDryRun ? new(method, $"{path}?dryRun=true", body) : RestRequest.Write(method, path, body);
         var answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
-        if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete)
+        if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete && !isDryRun)
         {
             // The first try removed it, and its answer was lost.
-            return (await ListAsync(cancel).ConfigureAwait(false)).Body;
+            var (report, _) = await ListAsync(cancel).ConfigureAwait(false);
+            var result = ServerJson.ToObject(new ChangeResult(), report);
+            result["votersAfter"] = report.Voters.ToJson();
+            result["quorumAfter"] = report.Quorum;
+            result["failuresToleratedAfter"] = report.FailuresTolerated;
+            return ServerJson.ToBytes(result);
         }
 
         Demand(answer);

@@ -78,9 +78,19 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     /// <summary>Releases up to 0.4 show a change in progress only by refusing the next, also in a dry run.</summary>
     private async Task<bool> IsLeaderBusyAsync(string member, CancellationToken cancel)
     {
-        var trial = await calls.ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(member), isDryRun: true, null, cancel)
-            .ConfigureAwait(false);
-        return NodeResponse.Read<ChangeResult>(trial).Refusal is { } refusal && BusyRefusals.Contains(refusal);
+        try
+        {
+            var trial = await calls
+                .ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(member), isDryRun: true, null, cancel)
+                .ConfigureAwait(false);
+            return NodeResponse.Read<ChangeResult>(trial).Refusal is { } refusal && BusyRefusals.Contains(refusal);
+        }
+        catch (Exception e) when (e is CommandFailedException or KvorumRefusedException)
+        {
+            await Console.Error.WriteLineAsync($"Warning: the end of the change is not confirmed: {e.Message}")
+                .ConfigureAwait(false);
+            return false;
+        }
     }
 
     /// <param name="pendingOf">What is still missing; null when the change is done.</param>
