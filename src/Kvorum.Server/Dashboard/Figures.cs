@@ -21,17 +21,10 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
     public async Task RunAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Interval, context.Time);
-        try
+        while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
         {
-            while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
-            {
-                sources.MeasureDisk();
-                context.Recording.Add("metrics", Write);
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The server stops.
+            sources.MeasureDisk();
+            context.Recording.Add("metrics", Write);
         }
     }
 
