@@ -100,9 +100,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         ExpectExit(node);
         (isGraceful ? (Action)node.Terminate : node.Kill)();
         await Eventually.TrueAsync($"{node.Name} to exit", () => !node.IsRunning, cancel);
-
-        // A node exits with 1 when a slow machine exceeds its shutdown timeout.
-        if (isGraceful && node.HowItEnded != LocalNode.EndOf(0) && node.HowItEnded != LocalNode.EndOf(1))
+        if (isGraceful && node.HowItEnded != LocalNode.EndOf(0))
         {
             throw Crash(node);
         }
