@@ -88,22 +88,12 @@ public sealed class FirstMinuteTests : IDisposable
             ($"https://{secure} {trust}", "requires a client certificate. Pass --cert and --key"),
             ($"https://{secure} {trust} --cert {stranger.CertificatePath} --key {stranger.KeyPath}", "rejected the"),
         ];
-        await Task.WhenAll(mistakes.Select(async mistake =>
+        foreach (var (flags, cause) in mistakes)
         {
-            await ExpectAsync($"put a c --endpoints {mistake.Flags}", mistake.Cause);
-            await ExpectAsync($"status --endpoints {mistake.Flags}", mistake.Cause);
-        }));
-
-        // The diagnosis has two seconds. On a very busy machine it ends without a cause, and is asked for again.
-        async Task ExpectAsync(string command, string cause)
-        {
-            var run = (Code: 0, Text: "");
-            await Procedures.Deployment.EventuallyAsync(() => $"'{cause}', found {run}", async () =>
-            {
-                run = await RunAsync($"\"$KVORUM\" {command}");
-                Assert.True(run.Code == 4, $"{cause}: {run}");
-                return run.Text.Contains(cause);
-            });
+            var runs = await Task.WhenAll(
+                RunAsync($"\"$KVORUM\" put a c --endpoints {flags}"),
+                RunAsync($"\"$KVORUM\" status --endpoints {flags} --timeout 25s"));
+            Assert.All(runs, run => Assert.True(run.Code == 4 && run.Text.Contains(cause), $"{cause}: {run}"));
         }
     }
 

@@ -9,8 +9,6 @@ namespace Kvorum.Commands.Client;
 /// <remarks>The probes send no credentials, and no data to a server whose certificate is not trusted.</remarks>
 internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
 {
-    private static readonly TimeSpan ProbeMax = TimeSpan.FromSeconds(2);
-
     /// <summary>A peer port answers with its magic number. The blank line makes an HTTP server answer, too.</summary>
     private static readonly byte[] Question =
         [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
@@ -22,6 +20,7 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
         Peer,
     }
 
+    /// <param name="cancel">Ends the probes when the failed attempt's time is over.</param>
     /// <returns>Null if the cause is unknown, or may be transient.</returns>
     public async Task<string?> ExplainAsync(Uri url, Exception failure, CancellationToken cancel)
     {
@@ -33,13 +32,11 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
             return unreachable.SocketErrorCode is SocketError.HostNotFound ? unreachable.Message : "Connection refused";
         }
 
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        limit.CancelAfter(ProbeMax);
         try
         {
-            return await ProbeTlsAsync(url, limit.Token).ConfigureAwait(false) is (true, var cause)
+            return await ProbeTlsAsync(url, cancel).ConfigureAwait(false) is (true, var cause)
                 ? cause
-                : await ProbePlaintextAsync(url, limit.Token).ConfigureAwait(false);
+                : await ProbePlaintextAsync(url, cancel).ConfigureAwait(false);
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)
         {
