@@ -16,6 +16,14 @@ public sealed partial class RaftNode
     /// <summary>The tick of the first pre-vote request since this replica last had another role.</summary>
     private ulong _preVoteStartedAt;
 
+    /// <summary>The leader or candidate that last reset the election timer, until its connection breaks.</summary>
+    private NodeId? _awaited;
+
+    private int GraceTicksOf(NodeId? node) =>
+        _options.ConnectedGraceTicks > 0 && node is { } id && FindPeer(id) is { IsUnconnected: false }
+            ? _options.ConnectedGraceTicks
+            : 0;
+
     /// <summary>A hurried campaign that gets no answer is repeated soon, a bounded number of times.</summary>
     private void HurryAgainIn(int ticks)
     {
@@ -47,6 +55,7 @@ public sealed partial class RaftNode
 
         peer.IsLinkLost = true;
         peer.IsUnconnected = true;
+        _awaited = _awaited == lost.Peer ? null : _awaited;
         if (_lead is { } lead)
         {
             PausePeer(lead, peer);

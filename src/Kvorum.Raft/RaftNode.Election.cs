@@ -49,7 +49,7 @@ public sealed partial class RaftNode
         {
             PreCampaign("connection lost");
         }
-        else if (_electionElapsed >= _electionTimeout)
+        else if (_electionElapsed - GraceTicksOf(_awaited) >= _electionTimeout)
         {
             OnElectionTimeout();
         }
@@ -99,7 +99,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (lead.Transferee is not null && _now - lead.TransferBegunAt >= (ulong)_options.ElectionTicks)
+        if (lead.Transferee is not null
+            && _now - lead.TransferBegunAt >= (ulong)_options.ElectionTicks + (ulong)GraceTicksOf(lead.Transferee))
         {
             lead.Transferee = null;
         }
@@ -111,6 +112,7 @@ public sealed partial class RaftNode
     private void ResetElectionTimer()
     {
         _electionElapsed = 0;
+        _awaited = null;
 
         // A lone voter has nobody to collide with.
         _electionTimeout = IsLoneVoter
@@ -244,7 +246,7 @@ public sealed partial class RaftNode
         // Both connections to the leader broke, the candidate's and ours: only the pre-vote names the leader, and the
         // vote that follows is refused by everybody who did not lose it too.
         var isLost = FindPeer(leader) is { IsLinkLost: true } && (!request.IsPreVote || request.LostLeader == leader);
-        return !isLost && _electionElapsed < _options.ElectionTicks;
+        return !isLost && _electionElapsed - GraceTicksOf(_awaited) < _options.ElectionTicks;
     }
 
     private void OnPreVote(RequestVote request)
@@ -299,6 +301,7 @@ public sealed partial class RaftNode
         }
 
         ResetElectionTimer(); // Paper §5.2: granting a vote gives the candidate time.
+        _awaited = request.From;
         _effects.AddSendAfterSync(new VoteReply(_options.Group, _options.Node, request.From, _term, IsPreVote: false, Granted: true));
     }
 
@@ -478,6 +481,7 @@ public sealed partial class RaftNode
 
         _electionElapsed = 0;
         StopHurrying();
+        _awaited = leader;
     }
 
     private void SetRole(Role role, NodeId? leader)
@@ -499,6 +503,7 @@ public sealed partial class RaftNode
         }
 
         _leader = leader;
+        _awaited = null;
         if (leader is not null)
         {
             BelieveLogOfMembers(leader.Value);
@@ -511,5 +516,6 @@ public sealed partial class RaftNode
     private bool HearsQuorum(LeaderState lead) =>
         ReachedByVoters(lead, own: 1, peer => IsActive(peer) ? 1UL : 0) > 0;
 
-    private bool IsActive(PeerProgress peer) => _now - peer.HeardAt < (ulong)_options.ElectionTicks;
+    private bool IsActive(PeerProgress peer) =>
+        _now - peer.HeardAt < (ulong)_options.ElectionTicks + (ulong)(peer.HasAnswered ? GraceTicksOf(peer.Node) : 0);
 }

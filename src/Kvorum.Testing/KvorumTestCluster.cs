@@ -72,6 +72,19 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
+    /// Starts a cluster that keeps its leader on an overloaded machine, and completes when it serves requests.
+    /// </summary>
+    /// <remarks>
+    /// A connected node may be silent for 15 s longer than the election timeout, and leadership does not move for
+    /// latency or slow syncs. A leader that is stopped, killed or partitioned is replaced as quickly as usual.
+    /// </remarks>
+    /// <inheritdoc cref="StartAsync(int, int, Action{KvorumOptions}, ILoggerFactory, CancellationToken)"/>
+    public static Task<KvorumTestCluster> StartStableAsync(
+        int nodes = 3, int seed = 0, Action<KvorumOptions>? configure = null, ILoggerFactory? loggers = null,
+        CancellationToken cancel = default) =>
+        StartAsync(nodes, seed, configure + (options => options.HasStableLeadership = true), loggers, cancel);
+
+    /// <summary>
     /// Restarts a stopped node with its data. Completes when it accepts requests, possibly before it knows a leader.
     /// </summary>
     /// <exception cref="InvalidOperationException">The node is already running.</exception>

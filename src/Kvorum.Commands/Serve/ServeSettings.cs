@@ -35,6 +35,9 @@ internal enum ClusterState
 /// </summary>
 internal sealed record ServeSettings
 {
+    /// <summary>Tests set it to 1 for <see cref="ServerOptions.HasStableLeadership"/>, which is no setting.</summary>
+    public const string StableLeadershipVariable = "KVORUM_TEST_STABLE_LEADERSHIP";
+
     /// <summary><see cref="ToServerOptions"/> adds the data path, the engine, the TLS versions and the lab.</summary>
     public ServerOptions Server { get; init; } = ServerOptions.Defaults with
     {
@@ -185,6 +188,7 @@ internal sealed record ServeSettings
         return Server with
         {
             DataPath = path,
+            HasStableLeadership = Environment.GetEnvironmentVariable(StableLeadershipVariable) == "1",
             Engine = EngineChoice.Of(Engine, path, rocks),
             ClientTls = Server.ClientTls with { Versions = TlsMinVersion | TlsMaxVersion },
             PeerTls = Server.PeerTls with { Versions = TlsMinVersion | TlsMaxVersion },

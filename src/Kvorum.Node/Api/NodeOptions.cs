@@ -227,6 +227,12 @@ public sealed record NodeOptions
     /// <summary>How long the disk must be short of space before history gives way.</summary>
     internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>
+    /// For tests: a connected peer may be silent for 15 s longer than the election timeout, and leadership does not
+    /// move for latency or slow syncs. A longer election timeout would also slow down failovers and extend leases.
+    /// </summary>
+    internal bool HasStableLeadership { get; init; }
+
     /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 
@@ -259,6 +265,7 @@ public sealed record NodeOptions
         PeerUrl = PeerUrl,
         HeartbeatTicks = HeartbeatTicks,
         ElectionTicks = ElectionTicks,
+        ConnectedGraceTicks = HasStableLeadership ? (int)TicksOf(TimeSpan.FromSeconds(15)) : 0,
         CampaignsLate = LeaderPriority == 0,
         TrailingEntries = TrailingEntries,
         TrailingBytesMax = Memory.TrailingLogBytes,

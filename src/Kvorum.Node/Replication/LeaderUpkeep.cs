@@ -18,7 +18,7 @@ internal sealed class LeaderUpkeep(
     private readonly StallMeter _meter = new(options.TickInterval.Ticks / TimeSpan.TicksPerMicrosecond);
     private readonly SortedDictionary<NodeId, AckTimer> _acks = [];
     private readonly LeaderChoice _choice = new(
-        options.Node, options.ElectionMicroseconds, options.MovesLeaderForLatency);
+        options.Node, options.ElectionMicroseconds, options.MovesLeaderForLatency && !options.HasStableLeadership);
 
     private (NodeId Node, int Rank)[] _ranks = [];
     private Term _ledTerm;
@@ -69,7 +69,7 @@ internal sealed class LeaderUpkeep(
         }
     }
 
-    private bool IsDiskSlow => log.Syncs.IsSlowerThan(ReplicaLog.SlowLimitOf(options));
+    private bool IsDiskSlow => !options.HasStableLeadership && log.Syncs.IsSlowerThan(ReplicaLog.SlowLimitOf(options));
 
     private Fitness Own(Func<SampleWindow, long> statistic) =>
         new(options.LeaderPriority, log.Syncs.Microseconds, statistic(_meter.Stalls), _book.RoundTrips(statistic))

@@ -34,6 +34,12 @@ public sealed record RaftOptions
     /// </summary>
     public int ElectionTicks { get; init; } = 100;
 
+    /// <summary>
+    /// Extends <see cref="ElectionTicks"/> while the silent peer stays connected, so that an overloaded test machine
+    /// causes no election. A frozen leader is replaced that much later. In ticks, default 0.
+    /// </summary>
+    public int ConnectedGraceTicks { get; init; }
+
     /// <summary>Campaigns only after every other voter's timeout, and not sooner for a broken connection.</summary>
     public bool CampaignsLate { get; init; }
 

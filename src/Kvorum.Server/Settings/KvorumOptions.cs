@@ -170,6 +170,9 @@ public sealed class KvorumOptions
     /// </summary>
     public bool AllowInsecure { get; set; }
 
+    /// <inheritdoc cref="ServerOptions.HasStableLeadership"/>
+    internal bool HasStableLeadership { get; set; }
+
     /// <summary>Not public, because configuration binding would have to construct it.</summary>
     internal StorageEngine? Engine { get; private set; }
 
@@ -241,6 +244,7 @@ public sealed class KvorumOptions
         ElectionTimeout = ElectionTimeout,
         LeaderPriority = LeaderPriority,
         MovesLeaderForLatency = MovesLeaderForLatency,
+        HasStableLeadership = HasStableLeadership,
         RequestTimeout = RequestTimeout,
         SnapshotLogBytes = SnapshotLogBytes,
         WalSegmentBytes = WalSegmentBytes,

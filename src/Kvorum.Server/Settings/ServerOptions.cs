@@ -211,6 +211,9 @@ public sealed record ServerOptions
     /// </summary>
     internal bool IsEmbedded { get; init; }
 
+    /// <inheritdoc cref="NodeOptions.HasStableLeadership"/>
+    internal bool HasStableLeadership { get; init; }
+
     /// <summary>The defaults, with the required properties empty.</summary>
     internal static ServerOptions Defaults => new()
     {
@@ -234,6 +237,7 @@ public sealed record ServerOptions
         SlowSyncMax = SlowSyncMax,
         LeaderPriority = LeaderPriority,
         MovesLeaderForLatency = MovesLeaderForLatency,
+        HasStableLeadership = HasStableLeadership,
         KeepsAllHistory = KeepsAllHistory,
         KeepsSpaceAlarm = KeepsSpaceAlarm,
         HistoryAge = HistoryAge,
