@@ -1,7 +1,8 @@
 // Every check of a change: dotnet run eng/check.cs -- [--quick | --long] [--ci] [STEP...]
 // This file orders the steps and reports on them; eng/steps.sh says what each does.
 // --quick runs only the steps that need nothing but the SDK. Named steps run alone, on what is built.
-// Without --long each long campaign contributes a sample.
+// Without --long each long campaign contributes a sample, and the slowest checks take turns by seed.
+// KVORUM_TEST_SEED replaces the seed, and KVORUM_TEST_TURNS the choice of turns.
 // --ci installs the tools. A skipped step then fails, as does a skipped test that no other step has passed.
 // The steps after 'release' test its native program; without it, KVORUM_PROGRAM or else the Debug build.
 #:property PublishAot=false
@@ -56,6 +57,7 @@ Step[] steps =
     new("workflows", ["tools"], IsLong: true),
     new("arm", ["packages", "recordings"], IsLong: true),
     new("cluster-mutants", ["arm"], IsLong: true),
+    new("starved", ["cluster-mutants", "mutants", "windows-disk"], IsLong: true),
 ];
 
 var (isQuick, isLong, isCi) = (args.Contains("--quick"), args.Contains("--long"), args.Contains("--ci"));
@@ -75,6 +77,17 @@ if (!File.Exists("Kvorum.slnx") || (isQuick && isLong) || asked.Except(steps.Sel
 if (!OperatingSystem.IsLinux())
 {
     Console.Error.WriteLine("This needs Linux. Elsewhere, run 'dotnet format whitespace' and 'dotnet test'.");
+    return 2;
+}
+
+string[] allTurns = ["wine", "releases", "chart"];
+var seed = ReadSeed();
+var turns = Environment.GetEnvironmentVariable("KVORUM_TEST_TURNS")?.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+    ?? (isLong || asked.Count > 0 ? allTurns : [allTurns[(seed ?? 0) % allTurns.Length]]);
+if (seed is null || turns.Except(allTurns).Any())
+{
+    Console.Error.WriteLine($"Expected a number from 0 to {int.MaxValue} in KVORUM_TEST_SEED, and any of "
+        + $"'{string.Join(' ', allTurns)}' in KVORUM_TEST_TURNS.");
     return 2;
 }
 
@@ -129,7 +142,8 @@ var failedSteps = runs.Count(run => run.Outcome == StepRun.Failed) + (stop.IsCan
 if (asked.Count == 0 && failedSteps == 0)
 {
     // A filter that matches nothing fails no step.
-    var projects = Directory.GetDirectories("tests", "Kvorum.*").Select(Path.GetFileName);
+    var projects = Directory.GetDirectories("tests", "Kvorum.*").Select(Path.GetFileName)
+        .Where(project => project != "Kvorum.Platform.Tests" || turns.Contains("wine"));
     foreach (var project in projects.Except(tests.Select(test => test.Project).Append("Kvorum.TestSupport")))
     {
         Console.WriteLine($"No step has run a test of {project}.");
@@ -137,6 +151,7 @@ if (asked.Count == 0 && failedSteps == 0)
     }
 }
 
+Console.WriteLine($"To repeat this run: KVORUM_TEST_SEED={seed} KVORUM_TEST_TURNS='{string.Join(' ', turns)}'");
 Console.WriteLine($"Took {total.Elapsed.TotalSeconds:F0} s. The whole machine used "
     + $"{MachineCpuSeconds() - machineCpuAtStart:F0} s of CPU time on {Environment.ProcessorCount} cores.");
 Console.WriteLine($"{passed} passed, {Math.Max(failed.Count, failedSteps)} failed");
@@ -147,6 +162,7 @@ async Task RunAfterAsync(Step step, Task[] earlier)
     await Task.WhenAll(earlier);
     var isChosen = step.Name == "tools" ? isCi
         : asked.Count > 0 ? asked.Contains(step.Name)
+        : allTurns.Contains(step.Name) ? turns.Contains(step.Name)
         : isLong || !step.IsLong;
     var isHopeless = runs.Any(run => run is { Name: "tools" or "build", Outcome: StepRun.Failed });
     if (isChosen && !isHopeless && !stop.IsCancellationRequested)
@@ -171,6 +187,8 @@ async Task<StepRun> RunAsync(Step step)
         [Subreaper.Command, "nice", "-n", step.IsBackground ? "10" : "0", "eng/steps.sh", step.Name]);
     start.Environment["RESULTS"] = results.FullName;
     start.Environment["KVORUM_LONG"] = isLong ? "1" : null;
+    start.Environment["SEED"] = $"{seed}";
+    start.Environment["TURNS"] = string.Join(' ', turns);
     var began = total.Elapsed.TotalSeconds;
     using var process = Process.Start(start) ?? throw new InvalidOperationException($"{step.Name} did not start.");
     await using var _ = stop.Token.Register(() => process.Kill(entireProcessTree: true));
@@ -183,6 +201,22 @@ async Task<StepRun> RunAsync(Step step)
 }
 
 string ReadResult(string name) => results.GetFiles(name) is [var file] ? File.ReadAllText(file.FullName) : "";
+
+// By default it comes from the commit's hash, so every change meets a new one.
+static int? ReadSeed()
+{
+    if (Environment.GetEnvironmentVariable("KVORUM_TEST_SEED") is [_, ..] given)
+    {
+        return int.TryParse(given, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+    }
+
+    var start = new ProcessStartInfo("sh", ["-c", "git rev-parse -q --verify HEAD 2> /dev/null"])
+    {
+        RedirectStandardOutput = true,
+    };
+    using var git = Process.Start(start);
+    return git?.StandardOutput.ReadLine() is { } hash ? Convert.ToInt32(hash[..7], 16) : 0;
+}
 
 static double WallSeconds(IEnumerable<TestRun> tests) => tests.Sum(test => test.Seconds);
 

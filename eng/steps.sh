@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs one step of eng/check.cs, which decides the order. Usage: RESULTS=FOLDER [KVORUM_LONG=1] eng/steps.sh STEP
+# SEED chooses the samples, and TURNS names the checks whose turn it is.
 # Steps leave their log, their results and what later steps use in that folder.
 # Exits with 77 if the step lacks a tool.
 set -euo pipefail
@@ -21,6 +22,8 @@ finish() {
 }
 
 is_long() { [[ ${KVORUM_LONG:-} ]]; }
+
+has_turn() { [[ " ${TURNS:-} " == *" $1 "* ]]; }
 
 # size SAMPLE FULL
 size() { if is_long; then echo "$2"; else echo "$1"; fi; }
@@ -155,8 +158,7 @@ step_browser() {
   need_node
   need chromium type chromium
   local sample=(browser/{late,plain,oncall,tours})
-  # The remainder of this division chooses the older release.
-  if ((seed / (${#releases[@]} - 1) % 2)); then sample=(browser/{data,auth,learn}); fi
+  if ((seed % 2)); then sample=(browser/{data,auth,learn}); fi
   if is_long; then sample=(); fi
   cd web
   KVORUM_PROGRAM=$kvorum run_vitest --config vitest.browser.config.ts --outputFile="$RESULTS/browser.xml" "${sample[@]}"
@@ -194,7 +196,8 @@ step_campaigns() {
   if [[ -f $RESULTS/images/kvorum ]]; then export KVORUM_TEST_IMAGES=$RESULTS/images; fi
   local projects
   mapfile -t projects < <(grep -rl --include='*.cs' 'Trait("Campaign"' tests/*/ | cut -d / -f 2 | sort -u |
-    grep -Ev 'Kvorum\.(System|Package)\.Tests')
+    grep -Ev 'Kvorum\.(System|Package|Platform)\.Tests')
+  has_turn chart || campaigns+=(--filter-not-trait Turn=chart)
   run_campaigns "${projects[@]}"
 }
 
@@ -210,6 +213,18 @@ step_cluster() {
     "$kvorum" verify cluster --minutes 1 --engine "$engine" --seed "$KVORUM_ETCD_SEED" --out "$RESULTS/$engine" \
       --port 9500 || fail_with tail -n 60 "$RESULTS/$engine"/nodes/*.log
   done
+}
+
+# Nodes with production's timeouts compete with two busy loops per core, and each sync takes 100 ms longer.
+step_starved() {
+  need strace type strace
+  for _ in $(seq $((2 * $(nproc)))); do (while :; do :; done) & done
+  for engine in memory $(size "" rocksdb); do
+    strace -f --seccomp-bpf -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=100ms \
+      "$kvorum" verify cluster --minutes "$(size 1 10)" --engine "$engine" --seed "$KVORUM_ETCD_SEED" --rate 20 \
+      --out "$RESULTS/starved-$engine" --port 9500 || fail_with tail -n 60 "$RESULTS/starved-$engine"/nodes/*.log
+  done
+  if is_long; then step_test; fi
 }
 
 step_wine() {
@@ -240,8 +255,7 @@ step_workflows() {
   actionlint .github/workflows/*.yml
 }
 
-# The seeds depend on the commit, so every change meets new ones.
-seed=$((16#$(git rev-parse --short=10 HEAD 2> /dev/null || echo 0)))
+seed=${SEED:-0}
 export KVORUM_FUZZ_SEED=$seed KVORUM_ETCD_SEED=$((seed % 1000000000)) KVORUM_PROCEDURE_SEED=$((seed % 1000000000))
 
 mapfile -t releases < <(awk '$1 !~ /^#/ && NF { print $2 }' eng/releases.txt)
@@ -250,7 +264,9 @@ if is_long; then
   export KVORUM_TEST_RELEASES=${releases[*]} KVORUM_KILLS=220 KVORUM_FUZZ_INPUTS=125000
 else
   campaigns=(--filter-trait Campaign=sample)
-  export KVORUM_TEST_RELEASES="${releases[seed % (${#releases[@]} - 1)]} ${releases[-1]}" KVORUM_ETCD_REQUESTS=3000
+  export KVORUM_TEST_RELEASES=${releases[-1]} KVORUM_ETCD_REQUESTS=3000
+  # The remainder of the division by 6 has chosen the turn and the browser's tests.
+  if has_turn releases; then KVORUM_TEST_RELEASES+=" ${releases[seed / 6 % (${#releases[@]} - 1)]}"; fi
 fi
 
 # shellcheck disable=SC1091 # The step 'tools' writes it.

@@ -11,6 +11,15 @@ internal static class TestProgram
 
     public static Task<int> Main(string[] args)
     {
+        if (Environment.GetEnvironmentVariable("KVORUM_TEST_SEED") is [_, ..] seed)
+        {
+            args = [.. args, "--seed", seed]; // For the order of the tests.
+            foreach (var name in (string[])["KVORUM_FUZZ_SEED", "KVORUM_ETCD_SEED", "KVORUM_PROCEDURE_SEED"])
+            {
+                Environment.SetEnvironmentVariable(name, Environment.GetEnvironmentVariable(name) ?? seed);
+            }
+        }
+
         // An editor starts a project as a server, and then names the tests itself.
         var isEditor = args.Contains("--server") && !args.Contains("dotnettestcli");
         var isChosen = isEditor || args.Any(argument => argument.StartsWith("--filter", StringComparison.Ordinal));

@@ -5,6 +5,7 @@ namespace Kvorum.Deploy.Tests.Kubernetes;
 
 /// <summary>The manual's commands in a member's container, as under 'kubectl exec'.</summary>
 [Collection(nameof(ControlPlane))]
+[Trait("Turn", "chart")]
 [Trait("Campaign", "sample")]
 public sealed partial class ExecTests(ControlPlane plane)
 {

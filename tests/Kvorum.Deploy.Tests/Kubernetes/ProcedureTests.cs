@@ -7,6 +7,7 @@ namespace Kvorum.Deploy.Tests.Kubernetes;
 /// sample. KVORUM_CHART_PROCEDURES limits the full run to some names, separated by spaces.
 /// </summary>
 [Collection(nameof(ControlPlane))]
+[Trait("Turn", "chart")]
 public sealed class ProcedureTests(ControlPlane plane)
 {
     /// <summary>The gate matters only where the template changes.</summary>

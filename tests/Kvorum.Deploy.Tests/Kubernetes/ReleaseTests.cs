@@ -6,6 +6,7 @@ namespace Kvorum.Deploy.Tests.Kubernetes;
 
 /// <summary>What the API server makes of the chart, and the ways out of a release that is stuck.</summary>
 [Collection(nameof(ControlPlane))]
+[Trait("Turn", "chart")]
 public sealed class ReleaseTests(ControlPlane plane)
 {
     [Fact]

@@ -5,7 +5,7 @@ namespace Kvorum.SystemTests.Mistakes;
 /// <summary>Mistakes with undo, migrations, upgrades, quotas and settings files.</summary>
 internal static class CommandMistakes
 {
-    public static Mistake[] Rows => [.. Undos, .. Others];
+    public static Mistake[] Rows => [.. Undos, .. Others, .. Rollbacks];
 
     private static Mistake[] Undos =>
     [
@@ -73,21 +73,6 @@ internal static class CommandMistakes
         })
         { Refusal = "target must be a new cluster" },
 
-        new("upgrade: one member is rolled back after it was finalized", async s =>
-        {
-            var release = EarlierVersionRelease;
-            Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release with an earlier cluster version.");
-            await s.N3.StopAsync();
-            s.N3.Release = (release, await ReleasedBuild.ProgramAsync(release));
-            s.TryStart(s.N3);
-        })
-        {
-            Setup = EarlierVersionRelease is "0.1" ? Mistake.Open : Mistake.Usual,
-            Refusal = EarlierVersionRelease is "0.1" ? "where 1 was expected" : "needs cluster version",
-            Finding = "^node-down: n3",
-            Correct = s => s.N3.RestartAsync(member => member.Release = null),
-        },
-
         new("quota: on a pattern", s => s.TryAsync("quota", "set", "prefix", "app/*", "--keys=1"))
         { Warning = "not a wildcard" },
 
@@ -101,6 +86,23 @@ internal static class CommandMistakes
             await s.TryOfflineAsync("config", $"--config-file={s.At("cluster.yaml")}", "--name=n1");
         })
         { Refusal = "--quota-backend-bytes.*node n2" },
+    ];
+
+    /// <summary>Empty in a run whose live releases all support the latest cluster version.</summary>
+    private static Mistake[] Rollbacks => EarlierVersionRelease is not { } release ? [] :
+    [
+        new("upgrade: one member is rolled back after it was finalized", async s =>
+        {
+            await s.N3.StopAsync();
+            s.N3.Release = (release, await ReleasedBuild.ProgramAsync(release));
+            s.TryStart(s.N3);
+        })
+        {
+            Setup = release is "0.1" ? Mistake.Open : Mistake.Usual,
+            Refusal = release is "0.1" ? "where 1 was expected" : "needs cluster version",
+            Finding = "^node-down: n3",
+            Correct = s => s.N3.RestartAsync(member => member.Release = null),
+        },
     ];
 
     private static string? EarlierVersionRelease =>
