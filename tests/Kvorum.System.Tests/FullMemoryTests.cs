@@ -37,6 +37,9 @@ public sealed class FullMemoryTests : IDisposable
         try
         {
             var node = await cluster.LeaderAsync();
+
+            // The limits are for the native program. The JIT build gets what it needs while empty on top.
+            var jitMiB = File.Exists($"{KvorumProcess.Binary}.dll") ? await ResidentKiBAsync(node) / 1024 : 0;
             await FillStateAsync(node, keys: isLive ? (int)(heapBytes / 2 * 7 / 8 / MiB) : 4, heapBytes);
             await FillResultsAsync(node);
             await FillConnectionsAsync(node);
@@ -56,12 +59,7 @@ public sealed class FullMemoryTests : IDisposable
             });
             await cluster.ConvergeAsync();
             Assert.DoesNotContain("OutOfMemory", cluster.Logs(), StringComparison.Ordinal);
-            if (!File.Exists($"{KvorumProcess.Binary}.dll")) // The JIT needs memory of its own.
-            {
-                // The limit is only declared here. On a busy machine, a burst may pass it before the node reacts.
-                Assert.InRange(peakMiB, 1, containerMiB / 16 * 17);
-            }
-
+            Assert.InRange(peakMiB, 1, containerMiB + jitMiB);
             TestContext.Current.TestOutputHelper?.WriteLine($"{_clients.Count} clients, at most {peakMiB} MiB");
         }
         catch (Exception e)
@@ -90,12 +88,17 @@ public sealed class FullMemoryTests : IDisposable
         var peakKiB = 0L;
         while (await Task.WhenAny(work, Task.Delay(20, Cancel)) != work && node.IsRunning)
         {
-            var status = await File.ReadAllTextAsync($"/proc/{node.Process.Pid}/status", Cancel);
-            peakKiB = Math.Max(peakKiB, long.Parse(status.Split("RssAnon:")[1].Split("kB")[0], null));
+            peakKiB = Math.Max(peakKiB, await ResidentKiBAsync(node));
         }
 
         await work;
         return peakKiB / 1024;
+    }
+
+    private static async Task<long> ResidentKiBAsync(ClusterNode node)
+    {
+        var status = await File.ReadAllTextAsync($"/proc/{node.Process.Pid}/status", Cancel);
+        return long.Parse(status.Split("RssAnon:")[1].Split("kB")[0], null);
     }
 
     private static async Task<long> MetricAsync(ClusterNode node, string name)

@@ -15,6 +15,9 @@ internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
     private readonly Kind _medium = new("medium", isSmall ? 150 : 7_000, 1_000, 9_000);
     private readonly Kind _large = new("large", isSmall ? 32 : 250, 20_000, isSmall ? 50_000 : 180_000);
 
+    /// <summary>A request can pass the quota by its own size, so that must be a small share of the quota.</summary>
+    private readonly int _fillBytesMax = isSmall ? 50_000 : 1_000_000;
+
     private readonly byte[] _noise =
         [.. Enumerable.Range(0, 4 << 20).Select(place => (byte)(place % 256 < 64 ? 0 : Random.Shared.Next(256)))];
 
@@ -56,7 +59,7 @@ internal sealed class YearOfWrites(KvorumClient client, int batch, bool isSmall)
 
     private Task PutAllAsync(Kind[] kinds, CancellationToken cancel) => Parallel.ForEachAsync(
         kinds.SelectMany(kind => Enumerable.Range(0, kind.Keys)
-            .Select(key => Put(kind, key)).Chunk(Math.Min(100, 1_000_000 / kind.BytesMax))),
+            .Select(key => Put(kind, key)).Chunk(Math.Min(100, _fillBytesMax / kind.BytesMax))),
         new ParallelOptions { MaxDegreeOfParallelism = 4, CancellationToken = cancel },
         async (steps, token) => await client.CommitAsync(new Transaction().Then(steps), cancel: token));
 

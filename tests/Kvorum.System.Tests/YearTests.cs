@@ -161,9 +161,8 @@ public sealed class YearTests
         var liveMin = limits == Small ? quota / 4 : engine == "memory" ? quota * 3 / 4 : quota / 2; // Compressed.
         Assert.InRange(last.Max(one => one.Live), liveMin, quota * 9 / 10);
 
-        // Writes go on while a trim is proposed, and their size does not shrink with the quota.
-        var overshoot = limits == Small ? quota : quota / 8;
-        var dataMax = engine == "memory" ? quota + overshoot : samples.Max(one => one.Live) + (DiskBytes / 8);
+        // The last writes that a node admits may pass the quota.
+        var dataMax = engine == "memory" ? quota * 9 / 8 : samples.Max(one => one.Live) + (DiskBytes / 8);
         Assert.InRange(samples.Max(one => one.Data), 0, dataMax);
         Assert.InRange(samples.Max(one => one.Disk), 0, DiskBytes / 8 * 7);
         if (!File.Exists($"{KvorumProcess.Binary}.dll")) // The JIT build exceeds it without any data.
