@@ -25,7 +25,7 @@ public sealed class ClusterFixture : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _cluster = Cluster.Start(3);
-        await _cluster.LeaderAsync();
+        await _cluster.SettledAsync();
         _client = Connect(_cluster);
     }
 

@@ -162,7 +162,7 @@ public sealed class LockProviderFailoverTests
             Assert.ThrowsAsync<KvorumUnavailableException>(
                 () => Task.Run(() => provider.CreateLock("c").Acquire(brief))),
             Assert.ThrowsAsync<TimeoutException>(() => provider.CreateLock("kept").AcquireAsync(brief).AsTask()))
-            .WaitAsync(TimeSpan.FromSeconds(10));
+            .WaitAsync(Wait.Usual);
         link.Thaw();
 
         await (await provider.CreateLock("a").AcquireAsync(Wait.Usual)).DisposeAsync();

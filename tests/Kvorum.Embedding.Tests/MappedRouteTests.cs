@@ -8,6 +8,9 @@ using Kvorum.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace Kvorum.Embedding.Tests;
 
@@ -130,10 +133,10 @@ public sealed class MappedRouteTests
         };
         using var watch = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Until.Cancel);
 
-        var begun = TimeProvider.System.GetTimestamp();
-        await programs.StopAsync(1);
+        var host = programs.App(1).Services.GetRequiredService<IOptions<HostOptions>>().Value;
+        host.ShutdownTimeout = Timeout.InfiniteTimeSpan;
 
-        Assert.True(TimeProvider.System.GetElapsedTime(begun) < TimeSpan.FromSeconds(20)); // Its limit is 30 s.
+        await programs.StopAsync(1).WaitAsync(Wait.Usual, Until.Cancel);
     }
 
     [Theory]

@@ -10,10 +10,12 @@ public sealed class TestClusterTests
 {
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
 
+    public TestClusterTests() => ClusterLimitAttribute.Enter();
+
     [Fact]
     public async Task A_leader_that_is_cut_off_loses_its_place_and_follows_again_when_the_network_is_healed()
     {
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, seed: 42, cancel: Until.Cancel);
+        await using var cluster = await KvorumTestCluster.StartStableAsync(nodes: 3, seed: 42, cancel: Until.Cancel);
         var old = await cluster.WaitForLeaderAsync(Until.Cancel);
         await old.Kvorum.PutTextAsync("colour", "red", Until.Cancel);
 
@@ -76,9 +78,23 @@ public sealed class TestClusterTests
     }
 
     [Fact]
+    public async Task A_stable_cluster_keeps_its_leader_through_a_silence_of_several_election_timeouts()
+    {
+        await using var cluster = await KvorumTestCluster.StartStableAsync(cancel: Until.Cancel);
+        await cluster.Nodes.Select(node => node.Kvorum).SettledAsync();
+        var leader = (await cluster.WaitForLeaderAsync(Until.Cancel)).Kvorum;
+
+        cluster.Disturb(new LinkFaults { LossRate = 1 });
+        await Assert.ThrowsAnyAsync<KvorumException>(() => leader.ReadAsync(
+            new Kv.RangeQuery("key"u8.ToArray(), default), Consistency.Linearizable, 1.5 * Short, Until.Cancel));
+
+        Assert.All(cluster.Nodes, node => Assert.Equal(leader.Status.Node, node.Kvorum.Status.Leader));
+    }
+
+    [Fact]
     public async Task A_stopped_node_says_so_and_its_address_is_the_same_after_a_new_start()
     {
-        await using var cluster = await KvorumTestCluster.StartAsync(nodes: 3, cancel: Until.Cancel);
+        await using var cluster = await KvorumTestCluster.StartStableAsync(nodes: 3, cancel: Until.Cancel);
         var node = await cluster.WaitForLeaderAsync(Until.Cancel);
         using var http = new HttpClient { BaseAddress = node.ClientUrl };
         Assert.Equal("ok\n", await http.GetStringAsync(new Uri("/livez", UriKind.Relative), Until.Cancel));

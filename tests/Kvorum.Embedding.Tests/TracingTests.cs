@@ -24,7 +24,7 @@ public sealed class TracingTests
         await using var programs = new ProgramSet(3);
         foreach (var program in (int[])[1, 2, 3])
         {
-            await programs.StartAsync(program, options => options.ElectionTimeout = TimeSpan.FromSeconds(2));
+            await programs.StartAsync(program);
         }
 
         var leader = $"p{await programs.LeaderAsync()}";

@@ -186,6 +186,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_follower_takes_back_what_it_sent_to_a_leader_that_fell_silent()
     {
         // Long enough for the write to be on its way before the leader is missed.

@@ -57,7 +57,7 @@ public sealed class LeaderLinkTests
     [Fact]
     public async Task A_follower_forwards_over_a_transport_that_reports_no_connections()
     {
-        await using var cluster = new TestCluster(3, options => options with { ElectionTicks = 400 });
+        await using var cluster = new TestCluster(3);
         cluster.Network.ReportsConnections = false;
         for (var node = 1UL; node <= 3; node++)
         {

@@ -7,6 +7,7 @@ public sealed class LeaderPlacementTests
     [Theory]
     [InlineData(ClusterVersion.Migration)]
     [InlineData(ClusterVersion.Unattended)]
+    [Trait("Leadership", "unstable")]
     public async Task Leadership_stays_while_all_disks_are_slow_and_moves_when_only_the_leaders_is(int version)
     {
         var limit = TimeSpan.FromMilliseconds(300);

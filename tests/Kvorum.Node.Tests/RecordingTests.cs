@@ -136,7 +136,7 @@ public sealed class RecordingTests
         var news = recording.WaitAsync(recording.Newest, TestContext.Current.CancellationToken);
         Assert.False(news.IsCompleted);
         recording.Add("note", static _ => { });
-        await news.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        await news.WaitAsync(Wait.Usual, TestContext.Current.CancellationToken);
         Assert.True(recording.WaitAsync(recording.Newest - 1, CancellationToken.None).IsCompleted);
 
         using var cancel = new CancellationTokenSource();

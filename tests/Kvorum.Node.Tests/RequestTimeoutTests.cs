@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Node.Tests;
 
 /// <summary>Three nodes run on the test's thread and clock, so a busy machine cannot change the result.</summary>
+[Trait("Leadership", "unstable")]
 public sealed class RequestTimeoutTests : IAsyncDisposable
 {
     private const int ShortTimeoutTicks = 50;
@@ -41,6 +42,18 @@ public sealed class RequestTimeoutTests : IAsyncDisposable
         // A deadline is rounded up to the next tick. The clock then stands still, so no later deadline is reached.
         TickUntil(timeoutTicks - ShortTimeoutTicks + 1, () => request.IsCompleted);
         await Assert.ThrowsAnyAsync<KvorumException>(() => request.WaitAsync(TestCluster.Patience, cancel));
+    }
+
+    [Fact]
+    public void A_leader_whose_connections_break_is_replaced_within_half_an_election_timeout()
+    {
+        Assert.True(TickUntil(2_000, () => _nodes.All(node => node.Status.ClusterVersion == ClusterVersion.Latest)));
+        var old = _nodes.Single(node => node.Status.Role is NodeRole.Leader).Status;
+
+        _cluster.Network.Isolate(old.Node);
+
+        Assert.True(TickUntil(_cluster.OptionsOf(1).ElectionTicks / 2, () => _nodes.Any(node =>
+            node.Status.Term > old.Term && node.Status.AppliedIndex > old.LastLogIndex)));
     }
 
     public async ValueTask DisposeAsync()

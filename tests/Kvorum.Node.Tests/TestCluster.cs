@@ -9,7 +9,7 @@ namespace Kvorum.Node.Tests;
 /// <summary>Nodes 1 to N in this process, with real directories and a network of method calls.</summary>
 internal sealed class TestCluster : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan Patience = Wait.Usual;
 
     private readonly SortedDictionary<ulong, KvorumNode> _nodes = [];
     private readonly string _root = Directory.CreateTempSubdirectory("kvorum-node-").FullName;
@@ -18,6 +18,7 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public TestCluster(int size, Func<NodeOptions, NodeOptions>? configure = null)
     {
+        ClusterLimitAttribute.Enter();
         _size = size;
         Configure = configure ?? (options => options);
     }
@@ -40,11 +41,11 @@ internal sealed class TestCluster : IAsyncDisposable
             cluster.Start(node);
         }
 
-        await cluster.LeaderAsync();
         var version = cluster.Nodes.Min(node => node.Status.SupportedVersion);
         await UntilAsync(
             "the leader's own entry for the cluster version on all nodes",
             () => cluster.Nodes.All(node => node.Status.ClusterVersion == version));
+        await cluster.Nodes.SettledAsync();
         return cluster;
     }
 
@@ -59,6 +60,7 @@ internal sealed class TestCluster : IAsyncDisposable
         DataPath = PathOf(node),
         TickInterval = TimeSpan.FromMilliseconds(5),
         WalSegmentBytes = 1024 * 1024,
+        HasStableLeadership = TestLeadership.IsStable,
         SlowSyncMax = Patience, // Or one slow sync of a busy machine would move the leadership.
     });
 
@@ -102,22 +104,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>Waits for a condition, with a limit: the only way these tests pass time.</summary>
-    public static async Task UntilAsync(string what, Func<bool> condition)
-    {
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
-        using var limit = new CancellationTokenSource(Patience);
-        while (!condition())
-        {
-            try
-            {
-                await timer.WaitForNextTickAsync(limit.Token);
-            }
-            catch (OperationCanceledException)
-            {
-                Assert.Fail($"Within {Patience.TotalSeconds} s there was not: {what}.");
-            }
-        }
-    }
+    public static Task UntilAsync(string what, Func<bool> condition) => Wait.UntilAsync(what, Patience, condition);
 
     public static Put PutOf(string key, string value) => new(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value));
 
@@ -131,12 +118,14 @@ internal sealed class TestCluster : IAsyncDisposable
         return result.Rows.Count == 0 ? null : Encoding.UTF8.GetString(result.Rows[0].Value);
     }
 
-    /// <summary>The leader counts the node as a voter, no change is under way, and the node knows it.</summary>
-    public Task VotesAsync(ulong node) => UntilAsync($"node {node} votes", () =>
-        Nodes.FirstOrDefault(other => other.Status.Role is NodeRole.Leader)?.Status is { IsJoint: false } status
-        && status.Members.Any(member => member.Node == node && member is { IsVoter: true, MayVote: true })
-        && _nodes[node].Status is { IsJoint: false, MayVote: true } own
-        && own.Members.Any(member => member.Node == node && member.IsVoter));
+    /// <summary>The leader counts the node as a voter, and both have stored the end of the change.</summary>
+    public async Task VotesAsync(ulong node)
+    {
+        var leaders = Nodes.Where(other => other.Status.Role is NodeRole.Leader);
+        await UntilAsync($"node {node} votes", () => _nodes[node].Status.MayVote && leaders.Any(leader =>
+            leader.Status.Members.Any(member => member.Node == node && member is { IsVoter: true, MayVote: true })));
+        await leaders.Append(_nodes[node]).SettledAsync();
+    }
 
     /// <summary>All nodes have applied the same entries to the same effect; followers have synced them.</summary>
     public Task ConvergedAsync() => UntilAsync("equal applied indexes and state hashes on all nodes", () =>

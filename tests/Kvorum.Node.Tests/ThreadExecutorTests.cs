@@ -3,7 +3,7 @@ namespace Kvorum.Node.Tests;
 /// <summary>On any thread: no wake is lost, no two turns overlap, and a blocked one stops nothing.</summary>
 public sealed class ThreadExecutorTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = Wait.Usual;
 
     private readonly ThreadExecutor _executor = new();
 

@@ -79,6 +79,7 @@ public sealed class UnwellDiskTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_leader_whose_syncs_hang_hands_over_and_writes_go_on()
     {
         var (cluster, node, disk) = await ThreeAsync();

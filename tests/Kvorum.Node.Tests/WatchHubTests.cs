@@ -440,7 +440,7 @@ public class WatchHubTests
         world.Watch("b", "", 0, onReady: _ =>
         {
             applier.Start();
-            Assert.True(applier.Join(TimeSpan.FromSeconds(30)));
+            Assert.True(applier.Join(Wait.Usual));
         });
 
         Assert.Equal(["a=1@2"], world.TakeAll(first));

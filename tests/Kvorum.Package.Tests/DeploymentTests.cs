@@ -94,11 +94,12 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
     }
 
     /// <summary>The first and the last of them fail at every attempt.</summary>
-    private Task SendJobsAsync(ShopMachine shop)
+    private async Task SendJobsAsync(ShopMachine shop)
     {
         Delivery[] jobs = [.. Enumerable.Range(0, 20).Select(i => new Delivery($"item{_sent.Count + i}", i % 19))];
         _sent.AddRange(jobs);
-        return shop.PostAsync("/deliveries", jobs);
+        await Settled.WaitAsync(_shops.Select(one => one.ClientUrl));
+        await shop.PostAsync("/deliveries", jobs);
     }
 
     private async Task KillTheLeaderAsync()

@@ -20,6 +20,8 @@ internal sealed class ShopMachine(string root, int number, int port) : IDisposab
 
     public string DataPath => Localize("/var/lib/shop/kvorum");
 
+    public string ClientUrl => Localize("http://127.0.0.1:2379");
+
     /// <summary>Of all its runs.</summary>
     public string Log => File.ReadAllText($"{Folder}/log");
 
@@ -57,7 +59,7 @@ internal sealed class ShopMachine(string root, int number, int port) : IDisposab
     }
 
     public async Task<bool> IsLeaderAsync() =>
-        NodeState.Parse(await _http.GetStringAsync(Localize("http://127.0.0.1:2379/"))).IsLeader;
+        NodeState.Parse(await _http.GetStringAsync(ClientUrl)).IsLeader;
 
     /// <summary>Repeats a GET until it has this status.</summary>
     public Task<string> GetAsync(string path, HttpStatusCode status = HttpStatusCode.OK) => Wait.ForAsync(
@@ -76,15 +78,11 @@ internal sealed class ShopMachine(string root, int number, int port) : IDisposab
         },
         TimeSpan.FromMilliseconds(200));
 
-    /// <summary>Repeats a POST while it gets 503, which means that nothing changed.</summary>
-    public Task PostAsync<T>(string path, T body) => Wait.UntilAsync(
-        $"a POST to {path} of shop{number}", 3 * Wait.Usual, async () =>
-        {
-            using var response = await _http.PostAsJsonAsync(path, body);
-            return response.StatusCode != HttpStatusCode.ServiceUnavailable
-                && response.EnsureSuccessStatusCode().IsSuccessStatusCode;
-        },
-        TimeSpan.FromMilliseconds(200));
+    public async Task PostAsync<T>(string path, T body)
+    {
+        using var response = await _http.PostAsJsonAsync(path, body);
+        Assert.True(response.IsSuccessStatusCode, $"POST {path}: {response.StatusCode}\n{Log}");
+    }
 
     public void Dispose()
     {

@@ -93,15 +93,17 @@ public sealed class KillTests
 
     [Fact]
     [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task A_leader_that_is_stopped_hands_over_without_an_election_timeout() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
         var load = Load.Start(cluster);
         await load.MoreAsync(Warm);
 
+        var term = await TermOfAsync(leader);
         Assert.Equal(0, await leader.StopAsync());
-        var next = await cluster.LeaderAsync(limit: TimeSpan.FromSeconds(1)); // Below the election timeout of 1 to 2 s.
-        Assert.NotEqual(leader, next);
+        Assert.NotEqual(leader, await cluster.LeaderAsync());
+        await UntilLoggedAsync(cluster, $"Starting a vote for term {term + 1}: transfer.");
 
         await load.MoreAsync(Warm);
         await load.StopAsync();
@@ -110,20 +112,22 @@ public sealed class KillTests
 
     [Fact]
     [Trait("Campaign", "sample")]
-    public Task Five_killed_leaders_are_each_replaced_within_three_seconds() => Cluster.RunAsync(3, async cluster =>
+    [Trait("Leadership", "stable")]
+    public Task Five_killed_leaders_are_each_noticed_at_once_and_replaced() => Cluster.RunAsync(3, async cluster =>
     {
         const int Kills = 5;
         var durations = new List<TimeSpan>();
         for (var i = 0; i < Kills; i++)
         {
+            var term = await TermOfAsync(await cluster.LeaderAsync());
             durations.Add(await cluster.KillLeaderAndWriteAsync($"kill-{i}", $"{i}"));
+            await UntilLoggedAsync(cluster, $"Starting a pre-vote for term {term + 1}: connection lost.");
             cluster.Nodes.Single(node => !node.IsRunning).Start();
             await cluster.ConvergeAsync();
         }
 
         var text = string.Join(", ", durations.Select(duration => $"{duration.TotalMilliseconds:0} ms"));
         TestContext.Current.TestOutputHelper?.WriteLine($"A write succeeded after the kill within: {text}");
-        Assert.All(durations, duration => Assert.True(duration <= TimeSpan.FromSeconds(3), text));
         foreach (var node in cluster.Nodes)
         {
             for (var i = 0; i < Kills; i++)
@@ -132,4 +136,10 @@ public sealed class KillTests
             }
         }
     });
+
+    private static async Task<ulong> TermOfAsync(ClusterNode node) =>
+        (await Wait.ForAsync("the status", Wait.Usual, node.StateAsync)).Term;
+
+    private static Task UntilLoggedAsync(Cluster cluster, string text) => Wait.UntilAsync(
+        text, Wait.Usual, () => cluster.Running.Any(node => node.Log.Contains(text, StringComparison.Ordinal)));
 }

@@ -22,6 +22,7 @@ public sealed class Cluster : IDisposable
     /// <summary>No node is started.</summary>
     public Cluster(int count, Func<string, string>? dataDirOf, string[] flags)
     {
+        ClusterLimitAttribute.Enter();
         _flags = flags;
         _firstPort = FreePorts.Block(2 * NodesMax);
         _nodes = [.. Enumerable.Range(0, count).Select(i => NodeAt(i, _firstPort + (2 * i), dataDirOf, flags))];
@@ -66,6 +67,11 @@ public sealed class Cluster : IDisposable
                 node.Start();
             }
 
+            if (count > 1 && TestLeadership.IsStableInProcesses)
+            {
+                await cluster.SettledAsync();
+            }
+
             await story(cluster);
         }
         catch (Exception e)
@@ -85,6 +91,9 @@ public sealed class Cluster : IDisposable
                 ? Nodes.Single(node => node.Name == leader)
                 : null;
         });
+
+    /// <summary>Waits until the running nodes have <see cref="Settled"/>, which includes their start.</summary>
+    public Task SettledAsync() => Settled.WaitAsync(Running.Select(node => node.ClientUrl));
 
     /// <summary>A node more, not started: it joins by itself, or (existing) is told whom to ask.</summary>
     public ClusterNode Add(bool existing = false)
@@ -109,9 +118,13 @@ public sealed class Cluster : IDisposable
         return node;
     }
 
-    /// <summary>Waits until a node votes, as the members say.</summary>
-    public Task VotesAsync(ClusterNode node) =>
-        Wait.UntilAsync($"{node.Name} as a voter", Wait.Usual, async () => (await VotersAsync()).Contains(node.Name));
+    /// <summary>Waits until a node votes, and every running node has stored its promotion.</summary>
+    public async Task VotesAsync(ClusterNode node)
+    {
+        await Wait.UntilAsync(
+            $"{node.Name} as a voter", Wait.Usual, async () => (await VotersAsync()).Contains(node.Name));
+        await SettledAsync();
+    }
 
     /// <summary>A joint change has the old voters in it, too, until its second half is done.</summary>
     public Task VotesNoMoreAsync(ClusterNode node) => Wait.UntilAsync(
@@ -174,7 +187,7 @@ public sealed class Cluster : IDisposable
         var left = Nodes.First(node => node.IsRunning && node != leader);
         var clock = Stopwatch.StartNew();
         leader.Kill();
-        await Wait.UntilAsync("a write on a node that is left", TimeSpan.FromSeconds(15), async () =>
+        await Wait.UntilAsync("a write on a node that is left", Wait.Usual, async () =>
         {
             var (status, _) = await left.SendAsync(HttpMethod.Put, $"/v1/kv/{key}", value, idempotencyKey: $"failover-{key}");
             return status == 204;

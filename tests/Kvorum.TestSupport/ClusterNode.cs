@@ -12,6 +12,7 @@ public sealed class ClusterNode : IDisposable
     private readonly HttpClient _http;
     private readonly List<KvorumProcess> _former = [];
     private readonly Func<ClusterNode, IReadOnlyList<string>> _arguments;
+    private readonly bool _hasStableLeadership = TestLeadership.IsStableInProcesses;
     private KvorumProcess? _process;
 
     internal ClusterNode(
@@ -65,7 +66,9 @@ public sealed class ClusterNode : IDisposable
         }
 
         string[] command = [.. Launcher, .. CommandLine ?? [KvorumProcess.Binary, .. Arguments]];
-        _process = KvorumProcess.Start(command[0], command[1..], Environment);
+        _process = KvorumProcess.Start(
+            command[0], command[1..],
+            _hasStableLeadership ? new(Environment) { ["KVORUM_TEST_STABLE_LEADERSHIP"] = "1" } : Environment);
     }
 
     public void Kill() => Process.Kill();

@@ -17,7 +17,11 @@ internal sealed class ProgramSet : IAsyncDisposable
     private readonly Dictionary<int, WebApplication> _running = [];
     private readonly HttpClient _http = new() { Timeout = Until.Patience };
 
-    public ProgramSet(int programs) => _peerPorts = [.. Enumerable.Range(FreePorts.Block(programs), programs)];
+    public ProgramSet(int programs)
+    {
+        ClusterLimitAttribute.Enter();
+        _peerPorts = [.. Enumerable.Range(FreePorts.Block(programs), programs)];
+    }
 
     public string DataPath => _directory.FullName;
 
@@ -46,6 +50,7 @@ internal sealed class ProgramSet : IAsyncDisposable
         options.DataPath = Path.Combine(DataPath, options.Name);
         options.HeartbeatInterval = TimeSpan.FromMilliseconds(50);
         options.ElectionTimeout = TimeSpan.FromMilliseconds(500);
+        options.HasStableLeadership = TestLeadership.IsStable;
         options.WalSegmentBytes = 8 * 1024 * 1024;
         for (var member = 1; member <= _peerPorts.Length; member++)
         {
@@ -97,6 +102,8 @@ internal sealed class ProgramSet : IAsyncDisposable
         {
             await StartAsync(program);
         }
+
+        await Running.Select(Kvorum).SettledAsync();
     }
 
     public async Task StopAsync(int program)

@@ -80,7 +80,7 @@ public sealed class FollowerCheckTests : IAsyncDisposable
         var next = _rig.Attach(server, isShared ? _rig.Root : _rig.Folder.At("own"), ArchiveRig.Key(1));
         _rig.Look(2, leader, next);
 
-        await TestCluster.LeadAsync(server.Node);
+        await _cluster.LeadAsync(server.Node);
         await Wait.UntilAsync("the handover", Wait.Usual, () =>
             server.Node.Status.Role is NodeRole.Leader && leader.Server.Node.Status.Leader == server.Node.Status.Node);
         _rig.Look(2, next, leader);

@@ -54,6 +54,8 @@ internal sealed class SecuredCluster(TestCluster nodes, Func<ServerOptions, Serv
         {
             await Nodes.GetUntilAsync(node, "/readyz", 200);
         }
+
+        await Nodes.SettledAsync();
     }
 
     public async Task StartNodeAsync(int node)

@@ -12,7 +12,7 @@ public sealed class LatePageTests
     {
         await using var cluster = new TestCluster(3);
         await cluster.StartAllAsync();
-        await TestCluster.LeadAsync(cluster.Servers[1].Node);
+        await cluster.LeadAsync(cluster.Servers[1].Node);
         await cluster.GetUntilAsync(3, "/readyz", 200);
         await cluster.Servers[2].StopAsync();
         await cluster.GetUntilAsync(2, "/dashboard/history?ownOnly=true", HasLoss);

@@ -14,18 +14,12 @@ internal sealed class Comparison(IReadOnlyList<ComparedServer> servers)
     /// <summary>Requests whose answers were compared.</summary>
     public int Requests { get; private set; }
 
-    /// <summary>
-    /// A server was without a leader for a moment, which a busy machine can bring about: the sequence tells nothing.
-    /// </summary>
-    public bool WasInterrupted { get; private set; }
-
     /// <summary>Plays a sequence from an empty key space.</summary>
     /// <returns>The first difference that is not on the list, in words; null when there is none.</returns>
     public async Task<string?> PlayAsync(IReadOnlyList<IMessage> sequence)
     {
         var origin = 2 + (await Task.WhenAll(servers.Select(server => server.ClearAsync()))).Max();
         await Task.WhenAll(servers.Select(server => server.AdvanceAsync(origin)));
-        WasInterrupted = false;
         _compacted.Clear();
         _compacted.Add(origin);
         foreach (var planned in sequence)
@@ -59,7 +53,6 @@ internal sealed class Comparison(IReadOnlyList<ComparedServer> servers)
             throw new InvalidOperationException($"A server ended its connection: {MessageTree.Text(request)}", failure);
         }
 
-        WasInterrupted |= answers.Any(answer => answer.Code is GrpcStatusCode.Unavailable);
         for (var i = 1; i < answers.Length; i++)
         {
             if (answers[0] != answers[i])

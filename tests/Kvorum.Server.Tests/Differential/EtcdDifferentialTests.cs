@@ -12,7 +12,6 @@ namespace Kvorum.Server.Tests.Differential;
 public sealed class EtcdDifferentialTests
 {
     private const int SequenceLength = 100;
-    private const int ReplaysMax = 5;
 
     /// <remarks>
     /// Of three nodes a follower is asked. KVORUM_ETCD_SEED is the first seed, KVORUM_ETCD_REQUESTS how many requests
@@ -29,10 +28,13 @@ public sealed class EtcdDifferentialTests
         await using var cluster = new TestCluster(nodes);
         for (var node = 1; node <= nodes; node++)
         {
-            await cluster.StartAsync(cluster.Options(node) with { ElectionTimeout = TimeSpan.FromSeconds(1) });
+            // The shortest lease follows the election timeout, which must therefore be etcd's.
+            await cluster.StartAsync(
+                cluster.Options(node) with { ElectionTimeout = TimeSpan.FromSeconds(1), RequestTimeout = Wait.Usual });
         }
 
         await cluster.GetUntilAsync(nodes, "/readyz", 200);
+        await cluster.SettledAsync();
         var leader = cluster.Servers.FindIndex(server => server.Node.Status.Leader == server.Node.Status.Node);
         using var etcd = new ComparedServer("etcd", right.Url, version == "3.5");
         using var kvorum = new ComparedServer("Kvorum", cluster.Url(1 + ((leader + 1) % nodes), "/"), version == "3.5");
@@ -43,13 +45,7 @@ public sealed class EtcdDifferentialTests
         for (var seed = first; comparison.Requests < requests; seed++)
         {
             var sequence = new RequestGenerator(seed).Sequence(SequenceLength);
-            var difference = await comparison.PlayAsync(sequence);
-            for (var again = 0; comparison.WasInterrupted && again < ReplaysMax; again++)
-            {
-                difference = await comparison.PlayAsync(sequence);
-            }
-
-            if (difference is not null)
+            if (await comparison.PlayAsync(sequence) is { } difference)
             {
                 Assert.Fail(await ShrinkAsync(comparison, sequence, difference, seed));
             }
@@ -72,7 +68,7 @@ public sealed class EtcdDifferentialTests
         var shrinking = new SequenceShrinker(async candidate =>
         {
             var found = await comparison.PlayAsync(candidate);
-            if (found is null || comparison.WasInterrupted)
+            if (found is null)
             {
                 return false;
             }

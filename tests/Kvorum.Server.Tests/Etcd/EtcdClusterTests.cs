@@ -174,12 +174,10 @@ public sealed class EtcdClusterTests : IAsyncLifetime
         await _nodes[0].PutAsync("q", "x");
         await _cluster.Servers[1].StopAsync();
         await _cluster.Servers[2].StopAsync();
-        var asked = TimeProvider.System.GetTimestamp();
         var (code, detail) = await FailureOfAsync(_nodes[0].PutAsync("q", "y"));
         Assert.Equal(GrpcStatusCode.Unavailable, code);
         string[] unclear = ["etcdserver: request timed out", "etcdserver: no leader", "etcdserver: leader changed"];
         Assert.Contains(detail, unclear);
-        Assert.True(TimeProvider.System.GetElapsedTime(asked) < TimeSpan.FromSeconds(6) + Peers.TestNode.Patience);
         using var request = new HttpRequestMessage(HttpMethod.Post, _cluster.Url(1, "/v3/kv/range"))
         {
             Content = new StringContent("""{"key":"cQ==","serializable":true}"""),

@@ -39,6 +39,6 @@ public sealed class ClientAbortTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
             () => client.PostAsync(new Uri(app.Urls.Single()), endless, reset.Token));
 
-        Assert.Equal((false, true), await verdicts.Task.WaitAsync(TimeSpan.FromSeconds(30), cancel));
+        Assert.Equal((false, true), await verdicts.Task.WaitAsync(Wait.Usual, cancel));
     }
 }

@@ -32,7 +32,7 @@ public sealed class MovedMemberTests
         var nodes = await StartAndStopAsync(cluster, 2);
         var first = (await cluster.StartAsync(Moved(cluster, elsewhere, nodes[0]))).Node;
         await AssertMovedAsync(elsewhere, [nodes[0]]);
-        await TestCluster.LeadAsync(first);
+        await cluster.LeadAsync(first);
 
         await cluster.StartAsync(Moved(cluster, elsewhere, nodes[1]));
 

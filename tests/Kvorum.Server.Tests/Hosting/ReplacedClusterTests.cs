@@ -70,7 +70,7 @@ public sealed class ReplacedClusterTests
         await cluster.StartAllAsync();
         var servers = cluster.Servers[^3..];
         await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.GetUntilAsync(node, "/readyz", 200)));
-        await TestCluster.LeadAsync(servers[0].Node);
+        await cluster.LeadAsync(servers[0].Node);
         foreach (var server in servers[1..])
         {
             var change = new MemberChange(MemberChangeKind.Remove, server.Node.Status.Node, null);
@@ -145,7 +145,7 @@ public sealed class ReplacedClusterTests
             })));
         await Task.WhenAll(((int[])[1, 2, 3]).Select(node => cluster.GetUntilAsync(node, "/readyz", 200)));
         var (leader, id) = (servers[0], servers[removed - 1].Node.Status.Node);
-        await TestCluster.LeadAsync(leader.Node);
+        await cluster.LeadAsync(leader.Node);
         await servers[removed - 1].StopAsync();
         await leader.Node.ChangeMembersAsync(
             new MemberChange(MemberChangeKind.Remove, id, null), isDryRun: false, TestNode.Patience, Cancel);

@@ -76,9 +76,7 @@ public sealed class RequestLimitsTests
             Assert.True(read.AsSpan().SequenceEqual(value.AsSpan(0, 10 * MiB)), key);
         }
 
-        // Heartbeats wait behind a large entry.
-        ServerOptions Options(int node) =>
-            cluster.Options(node) with { ElectionTimeout = new(0, 0, 3), RequestTimeout = TestNode.Patience };
+        ServerOptions Options(int node) => cluster.Options(node) with { RequestTimeout = TestNode.Patience };
     }
 
     private static TxnRequest Puts(int count) => new()

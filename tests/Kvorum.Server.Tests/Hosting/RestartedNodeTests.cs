@@ -82,7 +82,7 @@ public sealed class RestartedNodeTests
         await using var cluster = new TestCluster(3);
         await cluster.StartAllAsync();
         await cluster.GetUntilAsync(1, "/readyz", 200);
-        await TestCluster.LeadAsync(cluster.Servers[1].Node);
+        await cluster.LeadAsync(cluster.Servers[1].Node);
         await cluster.Servers[1].Node.PutTextAsync("key", "value", Cancel);
         await cluster.GetUntilAsync(1, "/v1/kv/key", 200);
         await cluster.Servers[0].StopAsync();

@@ -18,6 +18,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <param name="certificates">With them everything speaks TLS, and everybody must show a certificate.</param>
     public TestCluster(int nodes, TestCertificates? certificates = null)
     {
+        ClusterLimitAttribute.Enter();
         _certificates = certificates;
         var handler = new SocketsHttpHandler();
         if (certificates is not null)
@@ -58,6 +59,7 @@ internal sealed class TestCluster : IAsyncDisposable
         PeerTls = _certificates?.Issue($"n{node}-peer") ?? new TlsFiles(),
         HeartbeatInterval = TimeSpan.FromMilliseconds(50),
         ElectionTimeout = TimeSpan.FromMilliseconds(500),
+        HasStableLeadership = TestLeadership.IsStable,
         WalSegmentBytes = 8 * 1024 * 1024,
     };
 
@@ -74,24 +76,19 @@ internal sealed class TestCluster : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Asks again, because a leader gives up a transfer after one election timeout.</summary>
-    public static Task LeadAsync(KvorumNode node) => Wait.UntilAsync("the leadership", 2 * Wait.Usual, async () =>
+    /// <summary>Waits until the nodes that have not stopped have <see cref="Settled"/>.</summary>
+    public Task SettledAsync() =>
+        Servers.Select(server => server.Node).Where(node => !node.Stopped.IsCompleted).SettledAsync();
+
+    public async Task LeadAsync(KvorumNode node)
     {
-        try
+        await SettledAsync();
+        if (node.Status.Role is not NodeRole.Leader)
         {
-            var cancel = TestContext.Current.CancellationToken;
-            await node.TransferLeadershipAsync(node.Status.Node, TimeSpan.FromSeconds(5), cancel);
-            return true;
+            await node.TransferLeadershipAsync(node.Status.Node, Wait.Usual, TestContext.Current.CancellationToken);
+            await SettledAsync();
         }
-        catch (MemberChangeRefusedException e) when (e.Message.Contains("leads already", StringComparison.Ordinal))
-        {
-            return true; // It has won the election.
-        }
-        catch (KvorumException e) when (e is OutcomeUnknownException or NoLeaderException)
-        {
-            return false;
-        }
-    });
+    }
 
     public async Task StartAllAsync()
     {
@@ -99,6 +96,8 @@ internal sealed class TestCluster : IAsyncDisposable
         {
             await StartAsync(Options(node));
         }
+
+        await SettledAsync();
     }
 
     public Uri Url(int node, string path) => new($"{Scheme}://127.0.0.1:{ClientPort(node)}{path}");

@@ -40,6 +40,7 @@ internal sealed class LabCluster : IAsyncDisposable
                 node, "/lab/status", body => !body.Contains("\"up\":false", StringComparison.Ordinal));
         }
 
+        await cluster._cluster.SettledAsync();
         return cluster;
     }
 

@@ -6,6 +6,7 @@ namespace Kvorum.Server.Tests.Lab;
 public sealed class LinkFaultTests
 {
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task Two_sides_write_the_minority_is_refused_and_after_healing_there_is_one_history()
     {
         await using var cluster = await LabCluster.StartAsync();
@@ -34,6 +35,7 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_follower_that_is_cut_off_does_not_depose_the_leader_when_it_is_back()
     {
         await using var cluster = await LabCluster.StartAsync();
@@ -51,6 +53,7 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_cut_link_carries_nothing_in_its_direction_and_the_connection_stays()
     {
         await using var cluster = await LabCluster.StartAsync();
@@ -105,6 +108,7 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_link_that_drops_all_is_as_good_as_cut()
     {
         await using var cluster = await LabCluster.StartAsync();

@@ -63,6 +63,7 @@ public sealed class NodeFaultTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task What_a_leader_without_a_majority_took_is_gone_when_it_was_stopped_and_returns()
     {
         await using var cluster = await LabCluster.StartAsync();
@@ -166,6 +167,7 @@ public sealed class NodeFaultTests
     }
 
     [Fact]
+    [Trait("Leadership", "unstable")]
     public async Task A_leader_whose_clock_is_slow_is_late_and_replaced()
     {
         await using var cluster = await LabCluster.StartAsync();

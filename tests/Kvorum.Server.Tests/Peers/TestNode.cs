@@ -10,7 +10,7 @@ namespace Kvorum.Server.Tests.Peers;
 internal sealed class TestNode : IAsyncDisposable
 {
     public const ulong ClusterId = 0xC1;
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan Patience = Wait.Usual;
 
     private readonly Channel<(ulong Peer, byte[] Frame)> _frames = Channel.CreateUnbounded<(ulong, byte[])>();
     private readonly Channel<(ulong Peer, bool IsUp)> _changes = Channel.CreateUnbounded<(ulong, bool)>();

@@ -21,6 +21,7 @@ internal sealed class Deployment : IAsyncDisposable
 
     public Deployment(Setup setup)
     {
+        ClusterLimitAttribute.Enter();
         Setup = setup;
         Credentials = new Credentials(setup);
         Quotas = new QuotaCheck(this);
