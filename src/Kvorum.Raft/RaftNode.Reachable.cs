@@ -175,16 +175,4 @@ public sealed partial class RaftNode
             UpdateReachable();
         }
     }
-
-    /// <summary>A node that is being told of its removal.</summary>
-    private sealed class Farewell(MemberRecord record, LogIndex index, Membership membership)
-    {
-        public MemberRecord Record { get; } = record;
-
-        public LogIndex Index { get; } = index;
-
-        public Membership Membership { get; } = membership;
-
-        public int Beats { get; set; }
-    }
 }

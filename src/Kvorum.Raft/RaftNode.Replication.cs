@@ -100,7 +100,7 @@ public sealed partial class RaftNode
     /// <summary>Sends what the peer's state and window allow.</summary>
     private void SendEntries(PeerProgress peer)
     {
-        while (peer.Next <= _log.Last.Index && CanSend(peer))
+        while (peer.Next <= _log.Last.Index && peer.CanSend)
         {
             if (peer.Next <= _log.Start.Index)
             {
@@ -118,13 +118,6 @@ public sealed partial class RaftNode
             SendAppend(peer, entries, bytes);
         }
     }
-
-    private static bool CanSend(PeerProgress peer) => peer.State switch
-    {
-        ProgressState.Probe => !peer.IsPaused && !peer.IsFetching,
-        ProgressState.Replicate => !peer.Inflight.IsFull && !peer.IsFetching && !peer.IsPaused,
-        _ => false,
-    };
 
     private void SendAppend(PeerProgress peer, ReadOnlyMemory<LogEntry> entries, int bytes)
     {
@@ -173,7 +166,7 @@ public sealed partial class RaftNode
         }
 
         var entries = fetched.Entries;
-        while (!entries.IsEmpty && CanSend(peer) && peer.Next > _log.Start.Index)
+        while (!entries.IsEmpty && peer.CanSend && peer.Next > _log.Start.Index)
         {
             var count = CountSendable(peer, entries.Span, out var bytes);
             if (count == 0)

@@ -48,6 +48,13 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>It was heard in this term at all.</summary>
     public bool HasAnswered { get; set; }
 
+    public bool CanSend => State switch
+    {
+        ProgressState.Probe => !IsPaused && !IsFetching,
+        ProgressState.Replicate => !Inflight.IsFull && !IsFetching && !IsPaused,
+        _ => false,
+    };
+
     /// <summary>The tick at which it was last sent the membership because it was silent; 0 for never.</summary>
     public ulong NoticedAt { get; set; }
 

@@ -1,0 +1,13 @@
+namespace Kvorum.Raft;
+
+/// <summary>A node that is being told of its removal.</summary>
+internal sealed class Farewell(MemberRecord record, LogIndex index, Membership membership)
+{
+    public MemberRecord Record { get; } = record;
+
+    public LogIndex Index { get; } = index;
+
+    public Membership Membership { get; } = membership;
+
+    public int Beats { get; set; }
+}
