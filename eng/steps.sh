@@ -219,10 +219,12 @@ step_cluster() {
 step_starved() {
   need strace type strace
   for _ in $(seq $((2 * $(nproc)))); do (while :; do :; done) & done
+  disown -a # They end with the step, without a message.
   for engine in memory $(size "" rocksdb); do
     strace -f --seccomp-bpf -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=100ms \
       "$kvorum" verify cluster --minutes "$(size 1 10)" --engine "$engine" --seed "$KVORUM_ETCD_SEED" --rate 20 \
-      --out "$RESULTS/starved-$engine" --port 9500 || fail_with tail -n 60 "$RESULTS/starved-$engine"/nodes/*.log
+      --out "$RESULTS/starved-$engine" --port 9500 2>&1 | tee "$RESULTS/verdict" ||
+      fail_with tail -n 60 "$RESULTS/starved-$engine"/nodes/*.log "$RESULTS/verdict"
   done
   if is_long; then step_test; fi
 }
