@@ -13,7 +13,6 @@ internal static class TestProgram
     {
         if (Environment.GetEnvironmentVariable("KVORUM_TEST_SEED") is [_, ..] seed)
         {
-            args = [.. args, "--seed", seed]; // For the order of the tests.
             foreach (var name in (string[])["KVORUM_FUZZ_SEED", "KVORUM_ETCD_SEED", "KVORUM_PROCEDURE_SEED"])
             {
                 Environment.SetEnvironmentVariable(name, Environment.GetEnvironmentVariable(name) ?? seed);
