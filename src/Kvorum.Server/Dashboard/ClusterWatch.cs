@@ -19,9 +19,9 @@ internal sealed class ClusterWatch : IAsyncDisposable
     {
         var watch = new ClusterWatch(context, pages);
         watch._watching = Task.WhenAll(
-            Task.Run(() => watch.UntilStoppedAsync(watch.FollowOwnAsync)),
-            Task.Run(() => watch.UntilStoppedAsync(watch.FollowMembersAsync)),
-            Task.Run(() => watch.UntilStoppedAsync(stop => watch.TellFindingsAsync(findings, stop))));
+            watch.RunAsync(Job.DashboardEvents, watch.FollowOwnAsync),
+            watch.RunAsync(Job.DashboardMembers, watch.FollowMembersAsync),
+            watch.RunAsync(Job.DashboardFindings, stop => watch.TellFindingsAsync(findings, stop)));
         return watch;
     }
 
@@ -37,17 +37,8 @@ internal sealed class ClusterWatch : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task UntilStoppedAsync(Func<CancellationToken, Task> watchAsync)
-    {
-        try
-        {
-            await watchAsync(_stop.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // The last page was closed.
-        }
-    }
+    private Task RunAsync(Job job, Func<CancellationToken, Task> run) =>
+        Task.Run(() => _context.Jobs.RunAsync(job, run, _stop.Token));
 
     private async Task FollowOwnAsync(CancellationToken stop)
     {

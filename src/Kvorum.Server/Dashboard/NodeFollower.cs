@@ -38,7 +38,8 @@ internal sealed class NodeFollower : IAsyncDisposable
         ServerContext context, OpenPages pages, ClusterWatch watch, ulong node, string name, string url)
     {
         var follower = new NodeFollower(context, pages, watch, name, url);
-        follower._following = Task.Run(() => follower.FollowAsync(node));
+        follower._following = Task.Run(() => context.Jobs.RunAsync(
+            Job.DashboardPeerEvents, stop => follower.FollowAsync(node, stop), follower._stop.Token));
         return follower;
     }
 
@@ -52,9 +53,8 @@ internal sealed class NodeFollower : IAsyncDisposable
     /// <summary>It is no member any more, or has moved.</summary>
     public void Forget() => _pages.Forget(_watch, Name, Subject);
 
-    private async Task FollowAsync(ulong node)
+    private async Task FollowAsync(ulong node, CancellationToken stop)
     {
-        var stop = _stop.Token;
         while (!stop.IsCancellationRequested)
         {
             var why = await ReadAsync(Url, stop).ConfigureAwait(false);

@@ -35,6 +35,8 @@ public sealed class ServerJobTests
         using var request = new HttpRequestMessage(HttpMethod.Post, cluster.Url(1, "/v3/watch"));
         request.Content = new StringContent("""{"create_request":{"key":"YQ=="}}""");
         using var watch = await cluster.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancel);
+        using var page = await cluster.Http.GetAsync(
+            cluster.Url(1, "/dashboard/stream"), HttpCompletionOption.ResponseHeadersRead, Cancel);
 
         foreach (var job in Enum.GetValues<Job>())
         {
