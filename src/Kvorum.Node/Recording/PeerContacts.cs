@@ -6,14 +6,15 @@ namespace Kvorum.Node;
 /// Notes when contact with a member is lost and regained. Followers send each other nothing, so silence counts only
 /// between a leader and its followers. Time is counted in ticks, so a node that was frozen blames nobody.
 /// </summary>
-internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<Note> record)
+internal sealed class PeerContacts(
+    NodeId own, int electionTicks, TimeSpan tickInterval, NodeNames names, Action<Note> record)
 {
     public const string Lost = "contact-lost";
     public const string Regained = "contact-regained";
 
     /// <summary>Longer than the pause between two pre-votes, which are all that nodes without a leader send.</summary>
     private readonly long _silentTicksMax =
-        Math.Max(3L * options.ElectionTicks, 2 * TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
+        Math.Max(3L * electionTicks, 2 * TimeSpan.TicksPerSecond / tickInterval.Ticks);
 
     private readonly List<Contact> _contacts = [];
 
@@ -66,7 +67,7 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
                 contact.ExpectedSince = IsExpected(raft, contact.Peer) ? contact.ExpectedSince ?? now : null;
             }
 
-            if (!raft.Membership.Contains(contact.Peer) || !raft.Membership.Contains(new NodeId(options.Node)))
+            if (!raft.Membership.Contains(contact.Peer) || !raft.Membership.Contains(own))
             {
                 _contacts.RemoveAt(i);
             }
@@ -93,7 +94,7 @@ internal sealed class PeerContacts(NodeOptions options, NodeNames names, Action<
             Peer = contact.Peer,
             LedTerm = led,
             IsDisconnected = isDisconnected,
-            Silence = isDated ? TimeSpan.FromTicks((now - contact.HeardAt) * options.TickInterval.Ticks) : null,
+            Silence = isDated ? TimeSpan.FromTicks((now - contact.HeardAt) * tickInterval.Ticks) : null,
         });
     }
 

@@ -57,7 +57,8 @@ internal sealed class ReplicaRecorder
         _state = new StateFields(_names, options.TickInterval);
 
         // The simulator records its faults itself.
-        _contacts = tellsAllMessages ? null : new PeerContacts(options, _names, note => Tell(note));
+        _contacts = tellsAllMessages ? null : new PeerContacts(
+            new NodeId(options.Node), options.ElectionTicks, options.TickInterval, _names, note => Tell(note));
     }
 
     /// <summary>The replica takes its first input next.</summary>
