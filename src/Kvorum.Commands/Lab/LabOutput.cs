@@ -166,7 +166,7 @@ internal static class LabOutput
         var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(answer).Missed ?? []);
         if (missed.Length > 0)
         {
-            Console.Error.WriteLine($"{missed} did not respond and will be updated on reconnecting.");
+            Console.Error.WriteLine($"{missed} will learn of the active faults once reachable.");
         }
     }
 }
