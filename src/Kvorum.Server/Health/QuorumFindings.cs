@@ -125,7 +125,7 @@ internal static class QuorumFindings
     {
         NodeCheckup[] nodes = [.. checkup.Answered.Where(node => node.Now.Via is not null)];
         return nodes is not [{ Now.Via: { } via }, ..] ? null : new Finding(
-            Severity.Advice, "not-reached",
+            Severity.Advice, "relayed",
             $"Running, but examined only through {via.Member}, without readiness, clock and sync times: "
                 + $"{string.Join("; ", nodes.Select(node => $"{Where(node)}: {node.Now.Via?.Problem}"))}.",
             "Behind a forwarded port or a load balancer, this is expected. Otherwise check --advertise-client-urls "
