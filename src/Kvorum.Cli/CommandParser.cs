@@ -58,7 +58,7 @@ internal static class CommandParser
             .Where(result => result.Argument.Name == "COMMAND").SelectMany(result => result.Tokens).FirstOrDefault();
         return parsed.CommandResult.Command.Name == "lock"
             && parsed.Tokens.SkipWhile(token => !ReferenceEquals(token, program))
-                .Any(token => token is { Type: TokenType.Option, Value: "-h" or "--help" });
+                .Any(token => token is { Type: TokenType.Option, Value: "-h" or "-?" or "--help" });
     }
 
     private static string[] ProblemsOf(ParseResult parsed, string[] typed)
@@ -107,9 +107,9 @@ internal static class CommandParser
     }
 
     private static WordPlace PlaceOf(Command command, Symbol? owner) =>
-        owner is Option { Arity.MinimumNumberOfValues: > 0 }
-            ? WordPlace.Value
-            : OptionTypos.PlaceOf(command.Name, owner?.Name);
+        owner is Option { Arity.MinimumNumberOfValues: > 0 } ? WordPlace.Value
+        : owner?.Name == "NAME" && command.Parents.Any(parent => parent.Name == "quota") ? WordPlace.Prefix
+        : OptionTypos.PlaceOf(command.Name, owner?.Name);
 
     /// <summary>
     /// The library reads --dry-run=no as --dry-run and the argument 'no'. That suits only --prefix=app/.

@@ -70,6 +70,7 @@ public sealed class UnknownOptionTests
     [InlineData("get -Nx3_aB")]
     [InlineData("ls -Nx3_aB")]
     [InlineData("lock -Nx3_aB date")]
+    [InlineData("quota remove prefix -Nx3_aB")]
     [InlineData("elect -Nx3_aB v")]
     [InlineData("role grant-permission r read -Nx3_aB -Nx3_aC")]
     [InlineData("lock a rsync --dryrun -l -o json")]

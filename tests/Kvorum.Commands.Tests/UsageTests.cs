@@ -25,6 +25,7 @@ public sealed class UsageTests
     [InlineData("put a -ttl=5", "Unknown option '-ttl'. Did you mean '--ttl'?")]
     [InlineData("put a --tll=5", "Unknown option '--tll'. Did you mean '--ttl'?")]
     [InlineData("lock a --tll 5 -- date", "Unknown option '--tll'. Did you mean '--ttl'?")]
+    [InlineData("lock a pg_dump -?", "To pass -h or --help to COMMAND, write '--' before COMMAND.")]
     [InlineData("lock a pg_dump -h db", "To pass -h or --help to COMMAND, write '--' before COMMAND.")]
     [InlineData("ls -la", "Unknown option '-la'.")]
     [InlineData("lock -ttl60 a", "Unknown option '-ttl60'. Did you mean '--ttl'?")]
