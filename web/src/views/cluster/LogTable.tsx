@@ -11,6 +11,7 @@ import { logWindow, newestIndex, oldestIndex, type Cell, type LogRow } from './l
 import './log.css';
 
 const columnWidth = 66;
+const phoneColumnWidth = 58;
 
 /** The newest entries of each node's log, side by side. Follows the newest one until somebody scrolls back. */
 export function LogTable({ state, recording, isCompact = false, onSelect, before, focus }: {
@@ -28,8 +29,8 @@ export function LogTable({ state, recording, isCompact = false, onSelect, before
     const element = box.current;
     if (!element) return;
     const observer = new ResizeObserver(() => {
-      const head = element.clientWidth < 520 ? 92 : 170;
-      setColumns(Math.max(3, Math.floor((element.clientWidth - head) / columnWidth)));
+      const [head, column] = element.clientWidth < 520 ? [92, phoneColumnWidth] : [170, columnWidth];
+      setColumns(Math.max(3, Math.floor((element.clientWidth - head) / column)));
     });
     observer.observe(element);
     return () => observer.disconnect();
