@@ -231,7 +231,7 @@ static double MachineCpuSeconds() => File.ReadLines("/proc/stat").First()
 static string[] Excerpt(string log)
 {
     const int LinesMax = 25;
-    var lines = log.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    var lines = Lines(log);
     var crash = Array.FindIndex(lines, line => line.StartsWith("Unhandled exception", StringComparison.Ordinal)
         || (line.StartsWith("Exit code: ", StringComparison.Ordinal) && line != "Exit code: 2"));
     return [.. crash >= 0 ? lines.Skip(crash - 1).Take(LinesMax) : lines.TakeLast(LinesMax)];
@@ -239,6 +239,7 @@ static string[] Excerpt(string log)
 
 static void List(string title, List<TestRun> tests)
 {
+    const int StackLinesMax = 6;
     if (tests.Count > 0)
     {
         Console.WriteLine($"== {title}");
@@ -246,10 +247,22 @@ static void List(string title, List<TestRun> tests)
 
     foreach (var test in tests)
     {
-        var lines = (test.Message ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries).Take(12);
+        var lines = StartAndEnd(test.Message).Concat(Lines(test.Stack).Take(StackLinesMax));
         Console.WriteLine(string.Join("\n        ", lines.Prepend($"{test.Seconds,4:F0} s  {test.Name}")));
     }
 }
+
+// A message that quotes a command's output names the command at its start, and the error at its end.
+static string[] StartAndEnd(string? message)
+{
+    const int StartLines = 12;
+    const int EndLines = 30;
+    var lines = Lines(message);
+    var omitted = lines.Length - StartLines - EndLines;
+    return omitted > 1 ? [.. lines[..StartLines], $"[{omitted} lines omitted]", .. lines[^EndLines..]] : lines;
+}
+
+static string[] Lines(string? text) => (text ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
 /// <param name="IsBackground">The step has no test with a short timeout, so it runs at low priority.</param>
 /// <param name="IsLong">The step runs only with --long, or by name.</param>
@@ -265,6 +278,8 @@ internal sealed record TestRun(string Class, string? Name, string? Outcome, doub
 {
     public string? Project { get; private init; }
 
+    public string? Stack { get; private init; }
+
     /// <summary>A file of xunit (TRX) or of Vitest (JUnit).</summary>
     public static IEnumerable<TestRun> Read(FileInfo file)
     {
@@ -277,7 +292,11 @@ internal sealed record TestRun(string Class, string? Name, string? Outcome, doub
             classById[(string?)test.Attribute("testId")].FirstOrDefault() ?? "",
             (string?)test.Attribute("testName"), (string?)test.Attribute("outcome"),
             TimeSpan.Parse((string?)test.Attribute("duration") ?? "0", CultureInfo.InvariantCulture).TotalSeconds,
-            (test.Descendants(trx + "ErrorInfo").FirstOrDefault() ?? test.Element(trx + "Output"))?.Value));
+            (test.Descendants(trx + "ErrorInfo").Elements(trx + "Message").FirstOrDefault()
+                ?? test.Element(trx + "Output"))?.Value)
+        {
+            Stack = test.Descendants(trx + "StackTrace").FirstOrDefault()?.Value,
+        });
         var ofVitest = root.Descendants("testcase").Select(test => new TestRun(
             (string?)test.Attribute("classname") ?? "", (string?)test.Attribute("name"),
             test.Element("failure") is not null ? "Failed" : test.Element("skipped") is null ? "Passed" : "NotExecuted",
