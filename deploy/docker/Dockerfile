@@ -33,7 +33,8 @@ ENV KVORUM_DATA_DIR=/var/lib/kvorum
 # Marks that directory as a default, which ETCD_DATA_DIR overrides.
 ENV KVORUM_IMAGE_DATA_DIR=/var/lib/kvorum
 EXPOSE 2379 2380
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["kvorum", "health"]
+# Three retries are Docker's default. Podman 4.3 has none, and calls a container unhealthy after one failure.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 CMD ["kvorum", "health"]
 ENTRYPOINT ["kvorum"]
 CMD ["serve"]
 

@@ -43,6 +43,14 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
 
     [Fact]
     [Trait("Campaign", "sample")]
+    public async Task One_failed_health_check_does_not_make_a_container_unhealthy()
+    {
+        using var sandbox = await image.StartAsync();
+        Assert.Equal((0, "3"), await sandbox.RunAsync("podman image inspect -f {{.HealthCheck.Retries}} kvorum"));
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_image_starts_as_etcd_on_the_directory_of_etcd()
     {
         using var sandbox = await image.StartAsync();
