@@ -15,9 +15,13 @@ internal sealed class Sandbox : IDisposable
     /// Its first process ends when nobody holds its input any more, and takes all others along. It is the shell, not
     /// 'cat', because the first process has to take note of the end of orphans.
     /// </summary>
+    /// <remarks>
+    /// A bridge takes the lowest MAC address of its ports unless it is given one, which Debian 12's netavark omits.
+    /// Without arp_notify, containers keep sending to the old address, and lose their gateway and name server.
+    /// </remarks>
     private const string FirstProcess =
         "mount -t tmpfs none /run && mount -t tmpfs none /dev/shm && mkdir /run/netns && ip link set lo up "
-        + "&& echo ready && cat; true";
+        + "&& echo 1 > /proc/sys/net/ipv4/conf/all/arp_notify && echo ready && cat; true";
 
     private readonly Process _outer;
     private readonly string _pid;

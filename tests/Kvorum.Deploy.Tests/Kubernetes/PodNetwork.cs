@@ -12,7 +12,11 @@ internal sealed partial class PodNetwork(Sandbox sandbox, bool isIPv6) : IDispos
     private readonly ConcurrentDictionary<string, int> _numbers = [];
     private readonly ConcurrentDictionary<string, Lazy<Task>> _added = [];
     private readonly ConcurrentBag<Socket> _listeners = [];
-    private readonly Lazy<Task> _bridge = new(() => RunAsync(sandbox, "ip link add pods up type bridge"));
+
+    /// <summary>Without a MAC address of its own, the gateway would change it as pods come and go.</summary>
+    private readonly Lazy<Task> _bridge =
+        new(() => RunAsync(sandbox, "ip link add pods address 02:00:00:00:00:01 up type bridge"));
+
     private int _lastNumber;
 
     /// <summary>Ports of the test's own servers on 127.0.0.1, which pods find at the same address.</summary>

@@ -1,0 +1,30 @@
+namespace Kvorum.Deploy.Tests;
+
+/// <summary>Containers find each other through a name server on their gateway, which they can lose.</summary>
+[Trait("Campaign", "sample")]
+public sealed class NameServerTests
+{
+    [Fact]
+    public async Task The_gateway_of_a_sandbox_stays_reachable_when_its_bridge_gains_a_port()
+    {
+        using var sandbox = Sandbox.Start(new Dictionary<string, string>());
+
+        // Nothing listens, so curl exits with 7 if the gateway responds.
+        var (code, output) = await sandbox.RunAsync("""
+            set -e
+            add_port() { ip link add port$1 address 02:00:00:00:00:0$1 master gateway up type veth peer eth$1 netns a; }
+            reach() { ip netns exec a curl --silent --show-error --max-time 10 10.0.0.1 || test $? = 7; }
+            ip netns add a
+            ip link add gateway up type bridge
+            ip address add 10.0.0.1/24 dev gateway
+            add_port 3
+            add_port 2
+            ip -n a address add 10.0.0.2/24 dev eth3
+            ip -n a link set eth3 up
+            reach
+            add_port 1
+            reach
+            """);
+        Assert.True(code == 0, output);
+    }
+}
