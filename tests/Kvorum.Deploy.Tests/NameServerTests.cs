@@ -5,6 +5,31 @@ namespace Kvorum.Deploy.Tests;
 public sealed class NameServerTests
 {
     [Fact]
+    public async Task A_name_server_that_never_responds_holds_up_neither_a_dial_nor_the_shutdown()
+    {
+        Tool.Require("nft", "Debian package nftables");
+        using var folder = new TemporaryDirectory();
+        using var sandbox = Sandbox.Start(NamespaceTests.Settings(folder));
+
+        // Each lookup takes at least 150 s.
+        var (code, output) = await sandbox.RunAsync("""
+            set -e
+            printf 'nameserver 127.0.0.1\noptions timeout:30 attempts:5\n' > /run/resolv.conf
+            mount --bind /run/resolv.conf /etc/resolv.conf
+            nft 'table ip silent { chain input { type filter hook input priority 0; udp dport 53 drop; }; }'
+            touch /run/log
+            $KVORUM_PROGRAM serve --name a --data-dir $KVORUM_LAB_DIR/a --allow-insecure \
+              --initial-cluster a=http://127.0.0.1:2380,b=http://b.invalid:2380 &> /run/log &
+            trap 'cat /run/log' EXIT
+            timeout 60 sh -c 'until grep -q "connect to peer b .* no response within" /run/log; do sleep 0.2; done'
+            kill $!
+            timeout 60 tail --pid $! --follow /dev/null
+            wait $!
+            """);
+        Assert.True(code == 0, output);
+    }
+
+    [Fact]
     public async Task The_gateway_of_a_sandbox_stays_reachable_when_its_bridge_gains_a_port()
     {
         using var sandbox = Sandbox.Start(new Dictionary<string, string>());

@@ -33,7 +33,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             PeerSocketOptions.Apply(socket);
 
             // The name is resolved at each attempt: addresses may move while this process lives.
-            await socket.ConnectAsync(address, cancel).ConfigureAwait(false);
+            await SocketUrl.ConnectAsync(socket, address, cancel).ConfigureAwait(false);
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);
             await stream.WriteAsync(speaker, cancel).ConfigureAwait(false);

@@ -33,7 +33,7 @@ internal static class PeerHttp
         try
         {
             PeerSocketOptions.Apply(socket);
-            await socket.ConnectAsync(address, deadline.Token).ConfigureAwait(false);
+            await SocketUrl.ConnectAsync(socket, address, deadline.Token).ConfigureAwait(false);
             var stream = await TlsClient
                 .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
                 .ConfigureAwait(false);

@@ -29,4 +29,11 @@ internal static class SocketUrl
         ? (new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
             new UnixDomainSocketEndPoint(PathOf(url)))
         : (new(SocketType.Stream, ProtocolType.Tcp), new DnsEndPoint(url.IdnHost, url.Port));
+
+    /// <summary>
+    /// Ends on cancellation also during a name lookup, which .NET cannot interrupt on Unix and which takes tens of
+    /// seconds if no name server responds. The caller then disposes of the socket.
+    /// </summary>
+    public static Task ConnectAsync(Socket socket, EndPoint address, CancellationToken cancel) =>
+        socket.ConnectAsync(address, cancel).AsTask().WaitAsync(cancel);
 }
