@@ -42,8 +42,7 @@ public sealed partial class KvorumNode
         return _recovery.Machine.Alarms;
     }
 
-    public async Task<LeaseStatus?> FindLeaseAsync(
-        long id, bool withKeys, TimeSpan timeout, CancellationToken cancel)
+    public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys, TimeSpan timeout, CancellationToken cancel)
     {
         await ConfirmAsync(timeout, cancel).ConfigureAwait(false);
         var lease = await AskApplierAsync(machine => machine.FindLease(id, withKeys), cancel).ConfigureAwait(false);
@@ -132,6 +131,7 @@ public sealed partial class KvorumNode
     {
         _leases.OnChanged(change);
         _checkpoints.OnChanged(change);
+        _running?.Applier.Renewals.OnChanged(change);
     });
 
     /// <summary>Completes when this node has applied all that was committed when it was asked.</summary>

@@ -115,12 +115,14 @@ public sealed class ImpairedFollowerTests
     }
 
     [Fact]
-    public async Task A_leader_that_applies_nothing_still_logs_renewals()
+    public async Task A_leader_that_applies_nothing_answers_renewals_also_for_its_followers()
     {
         await using var cluster = new TestCluster(
             3, options => options with { ImpairedAfter = TimeSpan.FromSeconds(1) });
-        var (leader, _, _) = await StartAsync(cluster);
+        var (leader, follower, disk) = await StartAsync(cluster);
         await ProposeAsync(leader, new LeaseGrant(1, 600));
+        disk.Full = ".wal";
+        await FallBehindAsync(leader, follower);
         using var release = new ManualResetEventSlim();
         var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var stall = leader.AskApplierAsync(
@@ -130,10 +132,8 @@ public sealed class ImpairedFollowerTests
         try
         {
             await TestCluster.UntilAsync("refusals", () => leader.Status.IsRefusing);
-            var last = leader.Status.LastLogIndex;
-            await Assert.ThrowsAsync<OutcomeUnknownException>(
-                () => leader.ProposeAsync(new LeaseRenew(1), TimeSpan.FromSeconds(1), Cancel));
-            await TestCluster.UntilAsync("the renewal in the log", () => leader.Status.CommitIndex > last);
+            Assert.Equal(600, (await ProposeAsync(leader, new LeaseRenew(1))).Count);
+            Assert.Equal(600, (await ProposeAsync(follower, new LeaseRenew(1))).Count);
         }
         finally
         {

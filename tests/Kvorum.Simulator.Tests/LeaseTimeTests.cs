@@ -43,6 +43,39 @@ public class LeaseTimeTests
             """));
 
     [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_dead_lease_ends_although_every_apply_is_slow(int voters) => Assert.Null(Read($"""
+        set voters {voters}
+        fault 1 SlowApply at 4 for 30 nodes 1 amount 1500001
+        operation 4 client 1 at 22 local: read k
+        """));
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_lease_can_be_renewed_after_a_long_apply(int voters) => Assert.Equal("v1", Read($"""
+        set voters {voters}
+        fault 1 SlowApply at 4 for 14 nodes 1 amount 14000001
+        operation 3 client 2 at 4.1 session: write {Lost} v2
+        operation 4 client 1 at 20: keep-alive 1
+        operation 5 client 1 at 23: read k
+        """));
+
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(3, 1)]
+    [InlineData(3, 3)]
+    public void Renewals_are_answered_during_a_long_apply(int voters, int newBuilds) => Assert.Equal("v1", Read($"""
+        set voters {voters}
+        set new-builds {newBuilds}
+        fault 1 SlowApply at 4 for 14 nodes 1 amount 14000001
+        operation 3 client 2 at 4.1 session: write {Lost} v2
+        {string.Join('\n', Enumerable.Range(5, 15).Select(at => $"operation {at} client 1 at {at}: keep-alive 1"))}
+        operation 4 client 1 at 23: read k
+        """));
+
+    [Theory]
     [InlineData(8, "v2")]
     [InlineData(14, null)]
     public void A_key_lasts_for_the_time_to_live_of_its_last_put(int readAt, string? value) =>

@@ -70,7 +70,10 @@ public interface IKvorum
     Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) => Task.FromResult(user.IsRoot);
 
     /// <summary>Proposes a command, on any node, and waits until it is committed and applied on this node.</summary>
-    /// <remarks>A follower that lags answers a <see cref="LeaseRenew"/> once the leader has applied it.</remarks>
+    /// <remarks>
+    /// A node that lags may answer a <see cref="LeaseRenew"/> sooner: with the leader's result, or once the renewal is
+    /// committed and certain to succeed. The result's revision may then be an older one.
+    /// </remarks>
     /// <param name="timeout">
     /// How long to wait. After a timeout the outcome is unknown, unless nothing had been proposed yet.
     /// </param>

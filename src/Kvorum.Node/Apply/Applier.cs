@@ -83,6 +83,8 @@ internal sealed class Applier
 
     public required LogMarks Marks { get; init; }
 
+    public EarlyRenewals Renewals { get; } = new();
+
     /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
     public required Func<bool> IsStateCaptured { get; init; }
 
@@ -134,6 +136,7 @@ internal sealed class Applier
     /// <summary>Queues committed entries. Replica thread.</summary>
     public void Add(IReadOnlyList<LogEntry> entries)
     {
+        Renewals.OnCommitted(entries);
         lock (_lock)
         {
             _next.Entries.AddRange(entries);
@@ -307,6 +310,7 @@ internal sealed class Applier
         for (var i = 0; i < span.Length; i++)
         {
             _results[i] = _machine.Apply(span[i]);
+            Renewals.OnApplied(span[i], _machine);
             resultBytes += _machine.LastResultBytes;
             if (_machine.IsLastResultWithheld || _machine.IsLastCompactionAnticipated)
             {

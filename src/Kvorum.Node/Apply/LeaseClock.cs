@@ -11,6 +11,7 @@ namespace Kvorum.Node;
 /// client counts from the answer, which may come from a slower node. A new leader waits an election timeout for
 /// clients to find it. After an outage, in which nobody could renew, a lease lasts as long again as the outage, up to
 /// its time to live. Both delays are limited, so that elections and outages cannot keep a dead client's lease for ever.
+/// A long apply is an outage too: a client may be waiting for another response before it renews.
 /// </remarks>
 /// <param name="clock"><see cref="TickClock.Elapsed"/>.</param>
 internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<long> clock)
@@ -93,7 +94,8 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
     /// <summary>Tells which leases are over. Replica thread.</summary>
     /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
     /// <param name="expired">Receives what to propose.</param>
-    public void Tick(ulong term, List<LeaseExpire> expired)
+    /// <param name="isStalled">Applying has stalled for so long that it will count as an outage once it ends.</param>
+    public void Tick(ulong term, List<LeaseExpire> expired, bool isStalled = false)
     {
         lock (_lock)
         {
@@ -120,8 +122,12 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
                     continue;
                 }
 
-                // Should the proposal come to nothing, it is made again.
-                expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
+                if (!isStalled || lease.Extensions == 0)
+                {
+                    expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
+                }
+
+                // It is looked at again, should the stall end or the proposal come to nothing.
                 Schedule(next.Id, lease with { Deadline = now + electionTicks });
             }
         }

@@ -15,6 +15,9 @@ internal sealed class Replica
     /// <summary>The room in the log below which renewals count as refused.</summary>
     private const int RenewalBytes = 256;
 
+    /// <summary>Renewals wait for the applier for this part of an election timeout.</summary>
+    private const int EarlyRenewalDivisor = 4;
+
     private readonly NodeOptions _options;
     private readonly RaftNode _raft;
     private readonly TickClock _clock;
@@ -29,6 +32,7 @@ internal sealed class Replica
     private readonly SessionClock _sessions;
     private readonly RoundTrips? _roundTrips;
     private readonly List<LeaseExpire> _expiredLeases = [];
+    private readonly ApplyRounds _applyRounds = new();
 
     /// <summary>Whom a joining node talks to before it knows a member.</summary>
     private readonly MemberRecord[] _contacts;
@@ -234,14 +238,20 @@ internal sealed class Replica
         // A follower cannot see how much room the leader has left, but disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
         var isRenewable = isLeader ? _log.Room.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Room.IsFull;
-        if (isRenewable)
+        var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
+        if (isRenewable && applyTicks == 0)
         {
             _state.Leases.NoteRenewable();
         }
 
+        if (applyTicks > _options.ElectionTicks / EarlyRenewalDivisor)
+        {
+            AnswerRenewalsEarly();
+        }
+
         _expiredLeases.Clear();
         var term = isLeader && isRenewable ? _raft.Term.Value : 0;
-        _state.Leases.Tick(term, _expiredLeases);
+        _state.Leases.Tick(term, _expiredLeases, isStalled: applyTicks >= _options.ElectionTicks);
         foreach (var expired in _expiredLeases)
         {
             _requests.Proposals.Add(expired);
@@ -250,6 +260,15 @@ internal sealed class Replica
         if (_state.Checkpoints.Tick(_now, term) is { } checkpoint)
         {
             _requests.Proposals.Add(checkpoint);
+        }
+    }
+
+    private void AnswerRenewalsEarly()
+    {
+        foreach (var (entry, seconds) in _state.Applier.Renewals.TakeCertain())
+        {
+            _options.Observer?.RenewalAnswered(entry.Index, seconds);
+            _requests.Proposals.Answer(entry, new(CommandStatus.Ok, _state.Machine.Engine.Revision, seconds));
         }
     }
 

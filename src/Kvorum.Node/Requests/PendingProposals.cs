@@ -71,6 +71,15 @@ internal sealed class PendingProposals
         }
     }
 
+    /// <summary>The waiter of an entry, which is then no longer settled here; null if there is none.</summary>
+    public PendingProposal? Take(EntryId entry)
+    {
+        lock (_lock)
+        {
+            return _batches.FindLast(batch => batch.Awaits(entry))?.Take(entry.Index);
+        }
+    }
+
     /// <summary>Tells waiters whose time is up that their outcome is unknown.</summary>
     public void Expire(long tick, Completions completions)
     {
@@ -133,6 +142,16 @@ internal sealed class PendingProposals
         public IEnumerable<PendingProposal> Unsettled => waiters.Skip(_settled);
 
         public bool IsSettled => _settled == waiters.Length;
+
+        public bool Awaits(EntryId entry) => entry.Term == first.Term
+            && entry.Index >= first.Index.Plus((ulong)_settled) && entry.Index < first.Index.Plus((ulong)Length);
+
+        public PendingProposal Take(LogIndex index)
+        {
+            var at = (int)index.CountSince(first.Index);
+            (var waiter, waiters[at]) = (waiters[at], new PendingProposal(long.MaxValue));
+            return waiter;
+        }
 
         public void Settle(
             LogIndex from, LogIndex to, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, Completions completions)

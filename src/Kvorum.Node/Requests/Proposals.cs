@@ -77,6 +77,16 @@ internal sealed class Proposals(
         _applierCompletions.Flush();
     }
 
+    /// <summary>Gives the caller of a committed entry its result before the entry is applied.</summary>
+    public void Answer(EntryId entry, in CommandResult result)
+    {
+        if (_pending.Take(entry) is { } waiter)
+        {
+            _completions.Complete(waiter, result);
+            _completions.Flush();
+        }
+    }
+
     /// <summary>Applier thread: a snapshot has replaced the entries up to an index.</summary>
     public void SettleUnknown(LogIndex index)
     {

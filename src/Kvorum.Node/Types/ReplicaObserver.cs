@@ -26,6 +26,11 @@ internal abstract class ReplicaObserver
     /// <summary>A snapshot from the leader replaced the state.</summary>
     public abstract void Restored(SnapshotDescriptor snapshot, ulong stateHash);
 
+    /// <summary>A committed renewal is acknowledged before it is applied.</summary>
+    public virtual void RenewalAnswered(LogIndex index, long ttlSeconds)
+    {
+    }
+
     /// <summary>A write was refused before it reached the log. Any thread.</summary>
     public virtual void WriteRefused(CommandStatus status)
     {

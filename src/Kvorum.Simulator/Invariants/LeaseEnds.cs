@@ -8,6 +8,8 @@ namespace Kvorum.Simulator;
 /// timeout are over since it heard of the last renewal. A change of leaders puts the end off by an election timeout,
 /// not by a whole life: else a lease would live for as long as leaders come and go. Only an outage puts it off by more,
 /// and L2 says that it must: after an outage longer than its time to live, a lease gets time to be renewed.
+/// A stalled apply is such an outage, and L3 says that no lease runs out during its first one.
+/// L4: a renewal that is acknowledged before it is applied succeeds, with that time to live.
 /// </summary>
 internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 {
@@ -16,6 +18,9 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 
     /// <summary>Leases that a checkpoint has shortened, and with them their time after an outage.</summary>
     private readonly HashSet<long> _checkpointed = [];
+
+    /// <summary>By log index, the time to live that a node has promised or applied; 0 for a refusal.</summary>
+    private readonly Dictionary<LogIndex, long> _renewals = [];
 
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered) => Begin(node);
 
@@ -33,17 +38,30 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 
     public override void Restored(int node, SnapshotDescriptor snapshot, ulong stateHash) => _nodes[node]?.ForgetAll();
 
+    public override void RenewalAnswered(LogIndex index, long ttlSeconds)
+    {
+        if (!_renewals.TryAdd(index, ttlSeconds) && _renewals[index] != ttlSeconds)
+        {
+            Report("L4", $"The renewal at index {index} gives {_renewals[index]} s, and also {ttlSeconds} s.");
+        }
+    }
+
     public override void Applied(
         int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash)
     {
-        foreach (ref readonly var entry in entries)
+        for (var i = 0; i < entries.Length; i++)
         {
+            ref readonly var entry = ref entries[i];
             if (entry.Kind is EntryKind.Command
                 && KindOf(entry.Payload) is CommandKind.LeaseGrant or CommandKind.LeaseRenew
                 && CommandCodec.TryDecode(entry.Payload, out var command))
             {
                 var id = command is LeaseRenew renew ? renew.Id : Granted((LeaseGrant)command!);
-                _nodes[node]?.Heard(id);
+                _nodes[node]?.Heard(id, entry.Index);
+                if (command is LeaseRenew { Session: null })
+                {
+                    RenewalAnswered(entry.Index, results[i].Status is CommandStatus.Ok ? results[i].Count : 0);
+                }
             }
             else if (entry.Kind is EntryKind.Command && KindOf(entry.Payload) is CommandKind.LeaseCheckpoint
                 && CommandCodec.TryDecode(entry.Payload, out command))
@@ -57,7 +75,8 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
     {
         if (input is Tick)
         {
-            Ticked(node, raft.Role is Role.Leader ? raft.Term.Value : 0, hasLeader: raft.Leader is not null);
+            var term = raft.Role is Role.Leader ? raft.Term.Value : 0;
+            Ticked(node, term, hasLeader: raft.Leader is not null, raft.CommitIndex, raft.AppliedIndex);
         }
         else if (input is Propose propose && raft.Role is Role.Leader)
         {
@@ -73,10 +92,11 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
     }
 
     /// <param name="term">The one that the node leads; 0 when it does not.</param>
-    public void Ticked(int node, ulong term, bool hasLeader = true)
+    public void Ticked(
+        int node, ulong term, bool hasLeader = true, LogIndex commit = default, LogIndex applied = default)
     {
-        _nodes[node]?.Tick(term);
-        if (hasLeader)
+        _nodes[node]?.Tick(term, commit, applied);
+        if (hasLeader && _nodes[node]?.StallTicks == 0)
         {
             _nodes[node]?.Served(Now, settings);
         }
@@ -104,6 +124,13 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
                 + $"for {outage.Ticks} ticks until tick {outage.End}; its time to live is {life} ticks.");
         }
 
+        if (time.StallTicks > settings.ElectionTicks + Node.TickClock.TicksMax && expire.Term == time.Term
+            && time.IsUnextended(expire) && time.Now - time.StallTicks < time.HeardAt(expire.Id) + life)
+        {
+            Report("L3", $"Node {node} expires lease {expire.Id} at tick {time.Now}, although it was alive when "
+                + $"applying stalled, {time.StallTicks} ticks ago.");
+        }
+
         if (time.Now > due)
         {
             Report("L1", $"Node {node} expires lease {expire.Id} too late, at tick {time.Now}: last renewal at tick "
@@ -126,9 +153,10 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
     /// <summary>The time of one process, in its own ticks.</summary>
     private sealed class NodeTime
     {
-        private readonly Dictionary<long, long> _heardAt = [];
+        private readonly Dictionary<long, (long Tick, LogIndex Index)> _heardAt = [];
         private readonly HashSet<LeaseExpire> _proposed = [];
         private long _restoredAt;
+        private LogIndex _awaited;
         private (long Tick, long Time)? _served;
 
         public ulong Term { get; private set; }
@@ -146,9 +174,13 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 
         public long LeadsSince { get; private set; }
 
-        public void Tick(ulong term)
+        /// <summary>How long it has been applying what was committed at one moment.</summary>
+        public long StallTicks { get; private set; }
+
+        public void Tick(ulong term, LogIndex commit, LogIndex applied)
         {
             Now++;
+            (_awaited, StallTicks) = applied >= _awaited ? (commit, 0) : (_awaited, StallTicks + 1);
             Lead(term);
         }
 
@@ -181,9 +213,13 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
             _restoredAt = Now;
         }
 
-        public void Heard(long lease) => _heardAt[lease] = Now;
+        public void Heard(long lease, LogIndex index) => _heardAt[lease] = (Now, index);
 
-        public long HeardAt(long lease) => _heardAt.GetValueOrDefault(lease, _restoredAt);
+        public long HeardAt(long lease) => _heardAt.TryGetValue(lease, out var heard) ? heard.Tick : _restoredAt;
+
+        /// <summary>No gap has ended since the node applied the renewal that the expiry names.</summary>
+        public bool IsUnextended(LeaseExpire expire) => _heardAt.TryGetValue(expire.Id, out var heard)
+            && heard.Index.Value == expire.RenewedAt && heard.Tick > GapEnd.GetValueOrDefault();
 
         /// <summary>It is proposed again when nothing comes of it.</summary>
         public bool IsFirst(LeaseExpire expire) => _proposed.Add(expire);

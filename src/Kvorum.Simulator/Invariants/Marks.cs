@@ -19,6 +19,8 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
     public override void WriteWaits(Node.LoadResource resource) =>
         MarkIf(true, resource is Node.LoadResource.Log ? "write.waited" : "write.waited.for.room");
 
+    public override void RenewalAnswered(LogIndex index, long ttlSeconds) => MarkIf(true, "lease.renewed.early");
+
     public override void WriteRefused(CommandStatus status)
     {
         MarkIf(status is CommandStatus.QuotaExceeded, "write.refused.by.quota");

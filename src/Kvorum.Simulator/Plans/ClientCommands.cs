@@ -16,12 +16,13 @@ internal static class ClientCommands
         or StepKind.TimeToLive or StepKind.Compact;
 
     /// <summary>Whether it leaves something in the log that another copy would repeat.</summary>
+    /// <remarks>A renewal without a session, as real clients send it, may be repeated freely.</remarks>
     public static bool IsWrite(PlannedOperation operation)
     {
         foreach (var step in operation.Steps)
         {
             if (step.Kind is StepKind.Write or StepKind.Delete or StepKind.Append or StepKind.Grant
-                or StepKind.KeepAlive or StepKind.Revoke or StepKind.Compact)
+                or StepKind.Revoke or StepKind.Compact || (step.Kind is StepKind.KeepAlive && operation.HasSession))
             {
                 return true;
             }

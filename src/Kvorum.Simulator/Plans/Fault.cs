@@ -31,6 +31,9 @@ public enum FaultKind : byte
     // For Duration the process runs for a moment after each pause of Amount, while its clock goes on.
     Starve = 35,
 
+    // For Duration each turn of the applier takes Amount; on every node if that is odd, as for a large delete.
+    SlowApply = 36,
+
     // Disk (D1 to D18).
     SlowDisk = 40,
     SyncError = 41,

@@ -50,6 +50,7 @@ internal static class FaultPlan
         FaultKind.CrashAtDiskOperation => chance.Pick([1L, 2, 3, 5, 8, 20]),
         FaultKind.CrashAfterSend => chance.Pick([1L, 1, 2, 5, 20]),
         FaultKind.Starve => chance.Pick([100_000L, 400_000]),
+        FaultKind.SlowApply => chance.Pick([400_000L, 1_500_000, 8_000_000]) + chance.Below(2),
         FaultKind.RestartLoop => chance.Pick([20_000L, 100_000, 500_000]),
         FaultKind.SlowDisk => chance.Pick([10_000L, 100_000, 1_000_000]),
         FaultKind.DiskFull => chance.Pick([0L, 512, 8_192, settings.WalSegmentBytes]),

@@ -149,7 +149,8 @@ internal static class LeaseWorkload
             if (at < Workload.End(settings))
             {
                 var client = chance.Below(8) == 0 ? Workload.Client(settings, chance, at) : _client;
-                var hasSession = steps[0].Kind is not (StepKind.TimeToLive or StepKind.Read);
+                var hasSession = steps[0].Kind is not (StepKind.TimeToLive or StepKind.Read)
+                    && (steps[0].Kind is not StepKind.KeepAlive || lease % 4 == 0);
                 operations.Add(new PlannedOperation(_next++, client, at, steps, false, hasSession));
             }
         }

@@ -80,8 +80,14 @@ internal static class SwarmSettings
         settings = settings with { DefersCommitNotices = notices.Below(4) != 0 };
         settings = Quota(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 61), settings);
         settings = Tenants(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 62), settings);
-        return Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
+        settings = Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
+        return SlowApplies(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 63), settings);
     }
+
+    private static SimSettings SlowApplies(ChanceSource chance, SimSettings settings) =>
+        settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || chance.Below(2) == 0
+            ? settings
+            : settings with { Faults = [.. settings.Faults, new(FaultKind.SlowApply, 6, 4_000_000)] };
 
     private static SimSettings Placement(ChanceSource chance, SimSettings settings) =>
         chance.Below(4) != 0 || settings.IsBeyondTolerance ? settings : settings with

@@ -199,6 +199,7 @@ internal static class FaultWords
             FaultKind.KillThenPowerLoss => ("kill", $"{node} will be killed, and lose power while it recovers"),
             FaultKind.Pause => ("pause", $"{node} is paused"),
             FaultKind.Starve => ("pause", $"{node} gets little processor time"),
+            FaultKind.SlowApply => ("pause", $"{(fault.Amount % 2 == 0 ? node : "every node")} applies slowly"),
             FaultKind.RestartLoop => ("kill", $"{node} crashes repeatedly"),
             FaultKind.PowerLoss => ("kill", "all nodes lose power"),
             FaultKind.GracefulStop => ("stop", $"{node} shuts down gracefully"),

@@ -18,6 +18,13 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             case FaultKind.KillThenPowerLoss: PlanKill(node, fault); break;
             case FaultKind.Pause: Pause(node, fault); break;
             case FaultKind.Starve: Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount)); break;
+            case FaultKind.SlowApply:
+                foreach (var slow in fault.Amount % 2 == 0 ? [node] : nodes)
+                {
+                    slow.Speed.SlowApply = (fault.Amount, Math.Min(world.Now + fault.Duration, settings.SafetyPhase));
+                }
+
+                break;
             case FaultKind.RestartLoop:
                 Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
                 break;

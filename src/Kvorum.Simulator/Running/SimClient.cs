@@ -266,7 +266,9 @@ internal sealed class SimClient
             return;
         }
 
-        if (answer.Command is not { } result)
+        // A renewal that is answered early has no revision of its own.
+        if (answer.Command is not { } result || (result.Status is CommandStatus.Ok
+            && operation is { HasSession: false, Steps: [{ Kind: StepKind.KeepAlive }] }))
         {
             End(OperationOutcome.Done, default, operation.Steps, true);
             return;

@@ -167,6 +167,9 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
     /// <summary>The disk is slow: each sync takes this much longer, in microseconds.</summary>
     public long SyncExtra { get; set; }
 
+    /// <summary>Until that time, each turn of the applier takes this much longer.</summary>
+    public (long Extra, long Until) SlowApply { get; set; }
+
     /// <summary>Some syncs take much longer, and applying as well, as the settings say.</summary>
     public bool HasSlowSyncs { get; set; } = true;
 
@@ -188,7 +191,7 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
     /// <summary>The state machine may be far behind the log: it computes, or the engine stalls.</summary>
     public long Apply() => Wake() + (HasSlowSyncs && settings.ApplyDelayMean > 0
         ? Math.Min(SlowSyncMax, _chance.Exponential(settings.ApplyDelayMean))
-        : 0);
+        : 0) + Math.Max(0, Math.Min(SlowApply.Extra, SlowApply.Until - world.Now));
 
     public long Completion() => 1 + _chance.Below(30);
 

@@ -113,6 +113,9 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
     public override void WriteRefused(CommandStatus status) =>
         around.Observers.ForEach(observer => observer.WriteRefused(status));
 
+    public override void RenewalAnswered(LogIndex index, long ttlSeconds) =>
+        around.Observers.ForEach(observer => observer.RenewalAnswered(index, ttlSeconds));
+
     public override void Synced(WriteId last)
     {
         if (!IsAlive)

@@ -58,6 +58,11 @@ internal abstract class WorldObserver
     {
     }
 
+    /// <summary>A node acknowledges a committed renewal that it has not applied.</summary>
+    public virtual void RenewalAnswered(LogIndex index, long ttlSeconds)
+    {
+    }
+
     /// <summary>A damaged log was mended before the node's replica started, or was given up.</summary>
     /// <param name="mayVote">False when it was given up, or had given up its vote before.</param>
     public virtual void Mended(int node, bool mayVote)

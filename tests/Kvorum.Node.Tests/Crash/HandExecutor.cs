@@ -6,9 +6,12 @@ internal sealed class HandExecutor : IExecutor
     private readonly List<Worker> _workers = [];
     private readonly Queue<IThreadPoolWorkItem> _work = [];
 
+    /// <summary>The name of a worker that gets no turn for now.</summary>
+    public string? Held { get; set; }
+
     public IWorker Attach(string name, Action turn, TimeSpan? every = null)
     {
-        var worker = new Worker(turn, every is not null);
+        var worker = new Worker(name, turn, every is not null);
         _workers.Add(worker);
         return worker;
     }
@@ -27,9 +30,10 @@ internal sealed class HandExecutor : IExecutor
     /// <summary>Until nobody has anything to do.</summary>
     public void Run()
     {
-        while (_workers.Any(worker => worker.IsWoken) || _work.Count > 0)
+        var workers = _workers.Where(worker => worker.Name != Held);
+        while (workers.Any(worker => worker.IsWoken) || _work.Count > 0)
         {
-            foreach (var worker in _workers)
+            foreach (var worker in workers)
             {
                 worker.TurnIfWoken();
             }
@@ -41,9 +45,11 @@ internal sealed class HandExecutor : IExecutor
         }
     }
 
-    private sealed class Worker(Action turn, bool ticks) : IWorker
+    private sealed class Worker(string name, Action turn, bool ticks) : IWorker
     {
         private bool _isStopped;
+
+        public string Name => name;
 
         public bool Ticks { get; } = ticks;
 

@@ -167,6 +167,36 @@ public class LeaseRuleTests
         Assert.Equal("L2", broken);
     }
 
+    [Fact]
+    public void A_lease_that_runs_out_while_applying_stalls_breaks_L3()
+    {
+        string? broken = null;
+        var settings = new SimSettings();
+        var ends = new LeaseEnds(settings);
+        ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
+        ends.Begin(1);
+        ends.Ticked(1, Leads);
+        ends.Applied(1, [Entry(1, new LeaseGrant(7, 5))], [default], 0);
+        for (var tick = 0; tick < (5_000_000 / settings.TickMicroseconds) + settings.ElectionTicks; tick++)
+        {
+            ends.Ticked(1, Leads, commit: new LogIndex(2), applied: new LogIndex(1));
+        }
+
+        ends.Proposed(1, new LeaseExpire(7, 1, Leads));
+        Assert.Equal("L3", broken);
+    }
+
+    [Fact]
+    public void An_acknowledged_renewal_that_then_fails_breaks_L4()
+    {
+        string? broken = null;
+        var ends = new LeaseEnds(new SimSettings());
+        ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
+        ends.RenewalAnswered(new LogIndex(1), 5);
+        ends.Applied(1, [Entry(1, new LeaseRenew(7))], [new CommandResult(CommandStatus.LeaseNotFound, 1)], 0);
+        Assert.Equal("L4", broken);
+    }
+
     private static string? Proposal(SimSettings settings, long leadsFrom, long at)
     {
         string? broken = null;

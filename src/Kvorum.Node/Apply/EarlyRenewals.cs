@@ -1,0 +1,200 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Answers committed renewals that wait behind a slow apply, if they are certain to succeed. Clients give a lease up
+/// when a renewal gets no response within its time to live. Shared by the replica and the applier.
+/// </summary>
+/// <remarks>
+/// A renewal is certain if its sender's grant or renewal of the lease was applied, and no entry since then can have
+/// ended the lease or changed who may renew it. All other renewals get their results from the applier.
+/// </remarks>
+internal sealed class EarlyRenewals
+{
+    /// <summary>Where a command has its kind and its flags, and the flags that matter (docs/formats.md).</summary>
+    private const int KindAt = 1, FlagsAt = 2, LeaseFlag = 4, SenderFlags = 32 | 64;
+
+    private readonly Lock _lock = new();
+
+    /// <summary>As of the last entry applied.</summary>
+    private readonly Dictionary<long, Renewable> _leases = [];
+
+    /// <summary>Committed entries that are neither applied nor examined. Raft limits how many it hands out.</summary>
+    private readonly Queue<LogEntry> _unexamined = new();
+
+    /// <summary>By lease, the entries that are examined but not applied.</summary>
+    private readonly Dictionary<long, Doubt> _doubts = [];
+
+    /// <summary>The last examined entry that may affect every lease; zero once it is applied.</summary>
+    private LogIndex _barrier;
+
+    /// <summary>Entries are about to be queued for the applier. Replica thread.</summary>
+    public void OnCommitted(IReadOnlyList<LogEntry> entries)
+    {
+        lock (_lock)
+        {
+            for (var i = 0; i < entries.Count; i++)
+            {
+                if (IsRelevant(entries[i]))
+                {
+                    _unexamined.Enqueue(entries[i]);
+                }
+            }
+        }
+    }
+
+    /// <summary>Examines the entries that wait for the applier, each once. Replica thread.</summary>
+    /// <returns>The renewals among them that will succeed, with their leases' times to live.</returns>
+    public List<(EntryId Entry, long TtlSeconds)> TakeCertain()
+    {
+        List<(EntryId, long)> certain = [];
+        lock (_lock)
+        {
+            while (_unexamined.TryDequeue(out var entry))
+            {
+                var command = Decode(entry);
+                if (command is LeaseRenew renewal && TtlIfCertain(renewal) is { } seconds)
+                {
+                    certain.Add((entry.Id, seconds));
+                }
+
+                _barrier = AffectsAllLeases(command.Kind) ? entry.Index : _barrier;
+                foreach (var id in LeasesAffectedBy(command))
+                {
+                    var isHarmless = command is Put or Txn && !IsDoubtful(id, command.Identity);
+                    _doubts[id] = new Doubt(entry.Index, isHarmless ? command.Identity : null);
+                }
+            }
+        }
+
+        return certain;
+    }
+
+    /// <summary>The machine has just applied this entry. Applier thread.</summary>
+    public void OnApplied(in LogEntry entry, KvMachine machine)
+    {
+        if (!IsRelevant(entry))
+        {
+            return;
+        }
+
+        var command = Decode(entry);
+        var renewed = RenewedBy(command, entry.Index, machine);
+        lock (_lock)
+        {
+            while (_unexamined.TryPeek(out var next) && next.Index <= entry.Index)
+            {
+                _unexamined.Dequeue();
+            }
+
+            _barrier = _barrier <= entry.Index ? LogIndex.Zero : _barrier;
+            if (AffectsAllLeases(command.Kind))
+            {
+                _leases.Clear();
+            }
+            else if (renewed is not null)
+            {
+                _leases[renewed.Id] = new Renewable(renewed.TtlSeconds, command.Identity, IsPermitted: true);
+            }
+
+            foreach (var id in LeasesAffectedBy(command))
+            {
+                Settle(id, command, entry.Index);
+            }
+        }
+    }
+
+    /// <summary>Forgets the leases that are gone, and all of them when a snapshot is loaded. Applier thread.</summary>
+    public void OnChanged(LeaseChange change)
+    {
+        lock (_lock)
+        {
+            if (change.Id == 0)
+            {
+                // The snapshot covers all that was handed out, and the applier may skip some of that.
+                _leases.Clear();
+                _unexamined.Clear();
+                _doubts.Clear();
+                _barrier = LogIndex.Zero;
+            }
+            else if (change.TtlSeconds == 0)
+            {
+                _leases.Remove(change.Id);
+            }
+        }
+    }
+
+    /// <summary>A write without a sender is refused, or authentication is off and its keys do not matter.</summary>
+    private static bool IsRelevant(in LogEntry entry) => entry.Kind is EntryKind.Command
+        && (CommandKind)entry.Payload.Span[KindAt] switch
+        {
+            CommandKind.Put when (entry.Payload.Span[FlagsAt] & LeaseFlag) == 0 => false,
+            CommandKind.Put or CommandKind.Txn => (entry.Payload.Span[FlagsAt] & SenderFlags) != 0,
+            CommandKind.LeaseGrant or CommandKind.LeaseRenew or CommandKind.LeaseRevoke or CommandKind.LeaseExpire =>
+                true,
+            var kind => AffectsAllLeases(kind),
+        };
+
+    private static bool AffectsAllLeases(CommandKind kind) =>
+        kind is CommandKind.AuthChange or CommandKind.ImportAuth or CommandKind.SetMigration;
+
+    private static Command Decode(in LogEntry entry) =>
+        CommandCodec.TryDecode(entry.Payload, out var command) && command is not null
+            ? command
+            : throw new InvariantException("A command in the log is known and well formed.");
+
+    /// <summary>Those that it may end or attach keys to. A renewal needs the permission to write every key.</summary>
+    private static IEnumerable<long> LeasesAffectedBy(Command? command) => command switch
+    {
+        LeaseRevoke revoke => [revoke.Id],
+        LeaseExpire expire => [expire.Id],
+        Put { Lease: not 0 } put => [put.Lease],
+        Txn txn => txn.Then.Concat(txn.Else)
+            .SelectMany(static operation => LeasesAffectedBy(operation.Put ?? (Command?)operation.Txn)),
+        _ => [],
+    };
+
+    /// <summary>Null for the lease of a put with a time to live: any write of its key ends it.</summary>
+    private LeaseView? RenewedBy(Command command, LogIndex index, KvMachine machine)
+    {
+        var id = command switch { LeaseGrant grant => grant.Id, LeaseRenew renewal => renewal.Id, _ => 0 };
+        var isKnown = _leases.ContainsKey(id); // Only this thread changes them.
+        return id != 0 && machine.FindLease(id, withKeys: !isKnown) is { } lease && lease.RenewedAt == index.Value
+            && !lease.Keys.Any(key => OwnLease.IdOf(key, (ulong)lease.Id) == lease.Id)
+            ? lease
+            : null;
+    }
+
+    private void Settle(long id, Command command, LogIndex index)
+    {
+        if (_doubts.TryGetValue(id, out var doubt) && doubt.Last <= index)
+        {
+            _doubts.Remove(id);
+        }
+
+        if (command is Put or Txn && _leases.TryGetValue(id, out var lease) && lease.Sender != command.Identity)
+        {
+            _leases[id] = lease with { IsPermitted = false };
+        }
+    }
+
+    /// <summary>A session's stamp may make it a retry, or be refused.</summary>
+    private long? TtlIfCertain(LeaseRenew renewal) =>
+        renewal.Session is null && _barrier == LogIndex.Zero && !IsDoubtful(renewal.Id, renewal.Identity)
+        && _leases.TryGetValue(renewal.Id, out var lease) && lease.IsPermitted && lease.Sender == renewal.Identity
+            ? lease.TtlSeconds
+            : null;
+
+    private bool IsDoubtful(long id, AuthIdentity? sender) =>
+        _doubts.TryGetValue(id, out var doubt) && (doubt.Except is null || doubt.Except != sender);
+
+    /// <param name="Sender">Of the last grant or renewal.</param>
+    /// <param name="IsPermitted">Nobody else has attached a key since then.</param>
+    private readonly record struct Renewable(long TtlSeconds, AuthIdentity? Sender, bool IsPermitted);
+
+    /// <param name="Last">The last entry that affects the lease.</param>
+    /// <param name="Except">The sender of all those entries, if they only attach keys; otherwise null.</param>
+    private readonly record struct Doubt(LogIndex Last, AuthIdentity? Except);
+}
