@@ -30,10 +30,12 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["orleans"] = OrleansScenario.RunAsync,
     ["placement"] = PlacementScenario.RunAsync,
     ["quota-rates"] = QuotaRatesScenario.RunAsync,
+    ["steady-use"] = SteadyUseScenario.RunAsync,
     ["tenant-flood"] = TenantFlood.RunAsync,
     ["tenants"] = TenantsScenario.RunAsync,
     ["thin-links"] = ThinLinksScenario.RunAsync,
     ["tracing"] = TracingScenario.RunAsync,
+    ["used-store"] = UsedStoreScenario.RunAsync,
     [WorkloadProgram.Command] = arguments => WorkloadProgram.RunAsync(arguments.Values),
     ["workloads"] = WorkloadsScenario.RunAsync,
 };

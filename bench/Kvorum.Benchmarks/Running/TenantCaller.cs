@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net;
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
@@ -73,6 +74,19 @@ internal sealed class TenantCaller(string url, string token, TimeSpan? timeout =
         {
             response.Dispose();
             throw;
+        }
+    }
+
+    /// <summary>The responses of one watcher, on a new stream.</summary>
+    public async IAsyncEnumerable<V3.WatchResponse> FollowAsync(
+        V3.WatchCreateRequest create, [EnumeratorCancellation] CancellationToken cancel)
+    {
+        using var request = Request("Watch/Watch", new Frames([new V3.WatchRequest { CreateRequest = create }]));
+        using var response = await _http.SendAsync(request, cancel);
+        var body = await response.Content.ReadAsStreamAsync(cancel);
+        while (await ReadMessageAsync(body, cancel) is { } message)
+        {
+            yield return V3.WatchResponse.Parser.ParseFrom(message);
         }
     }
 

@@ -1,0 +1,84 @@
+namespace Kvorum.Benchmarks;
+
+/// <summary>
+/// <c>used-store [keys] [rounds] [stores]</c>: the cost of each step of a <see cref="StoreLife"/>, by turns on etcd and
+/// both engines. Exits with 1 if a step failed on Kvorum, or its bystander lost a lease.
+/// </summary>
+internal static class UsedStoreScenario
+{
+    private const int KeysUnit = 500;
+
+    public static string[] Stores { get; } = [Programs.Etcd, "memory", "rocksdb"];
+
+    public static (string Program, string Flags) CommandOf(string store) =>
+        store == Programs.Etcd ? (store, "") : (Programs.Published, $"--engine {store}");
+
+    public static async Task<int> RunAsync(Arguments arguments)
+    {
+        var (keys, rounds, stores) = (arguments.Count(0, 50_000), arguments.Count(1, 1), arguments.Names(2, Stores));
+        if (keys <= 0 || keys % KeysUnit != 0 || rounds <= 0)
+        {
+            throw new UsageException($"Expected a multiple of {KeysUnit} keys and at least one round.");
+        }
+
+        List<(string Store, StepCost Cost)> costs = [];
+        for (var turn = 0; turn < rounds * stores.Length; turn++)
+        {
+            var store = stores[(turn + (turn / stores.Length)) % stores.Length];
+            var (program, flags) = CommandOf(store);
+            using var workspace = new Workspace("used-store");
+            using var life = new StoreLife(workspace.CreateNodes(program, 1)[0], flags, keys, cost =>
+            {
+                costs.Add((store, cost));
+                Console.Error.WriteLine($"{store}: {cost}");
+            });
+            await life.RunAsync();
+        }
+
+        string[] compared = stores.Contains(Programs.Etcd) ? [.. stores.Except([Programs.Etcd])] : [];
+        string[] columns =
+        [
+            .. stores.Select(store => $"CPU, ms: {store}"), .. compared.Select(store => $"{store} to etcd"),
+            $"Time, ms: {string.Join("; ", stores)}", "Pause, ms", "Resident, MiB",
+        ];
+        Console.WriteLine($"| {keys:N0} keys | {string.Join(" | ", columns)} |");
+        Console.WriteLine($"|---|{string.Concat(columns.Select(_ => "--:|"))}");
+        foreach (var step in costs.GroupBy(run => run.Cost.Step))
+        {
+            var cells = Cells(step.ToLookup(run => run.Store, run => run.Cost), stores, compared);
+            Console.WriteLine($"| {step.Key} | {string.Join(" | ", cells)} |");
+        }
+
+        return costs.Exists(run => run.Store != Programs.Etcd && (run.Cost.IsLost || run.Cost.Failure is not null))
+            ? 1
+            : 0;
+    }
+
+    /// <summary>Medians of the rounds, but the longest pause.</summary>
+    private static string[] Cells(ILookup<string, StepCost> runs, string[] stores, string[] compared)
+    {
+        return
+        [
+            .. stores.Select(store => $"{Cpu(store):N0}"
+                + (runs[store].Any(cost => cost.Failure is not null) ? ", **failed**" : "")
+                + (runs[store].Any(cost => cost.IsLost) ? ", **lease lost**" : "")),
+            .. compared.Select(store => Cpu(Programs.Etcd) > 0 ? $"{Cpu(store) / Cpu(Programs.Etcd):N2}" : ""),
+            Each(store => runs[store].Select(cost => cost.Time).Median()),
+            Each(store => runs[store].Max(cost => cost.Pause)),
+            Each(store => runs[store].Select(cost => cost.Mebibytes).Median()),
+        ];
+
+        double Cpu(string store) => runs[store].Select(cost => cost.Cpu).Median();
+
+        string Each(Func<string, double> figure) => string.Join("; ", stores.Select(store => $"{figure(store):N0}"));
+    }
+}
+
+/// <summary>Times are in milliseconds.</summary>
+/// <param name="IsLost">The bystander lost its lease.</param>
+internal sealed record StepCost(
+    string Step, double Time, double Cpu, double Pause, double Mebibytes, bool IsLost = false, string? Failure = null)
+{
+    public override string ToString() => $"{Step}: {Time:N0} ms, {Cpu:N0} ms of CPU, pause {Pause:N0} ms"
+        + (IsLost ? ", lease lost" : "") + (Failure is null ? "" : $", failed: {Failure}");
+}
