@@ -22,7 +22,7 @@ internal static class Bystander
             var isServed = await SucceedsAsync(caller.PutAsync(Key, "x"));
             isServed &= await SucceedsAsync(caller.RangeAsync(StoreCaller.Key(Key)));
             var renewal = caller.RenewAsync(lease);
-            isLost |= await SucceedsAsync(renewal) && !await renewal;
+            isLost |= await SucceedsAsync(renewal) ? !await renewal : isLast;
             pause = sinceServed.Elapsed > pause ? sinceServed.Elapsed : pause;
             await Task.Delay(Rest);
             sinceServed = isServed ? Stopwatch.StartNew() : sinceServed;

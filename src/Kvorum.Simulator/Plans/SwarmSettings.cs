@@ -84,8 +84,10 @@ internal static class SwarmSettings
         return SlowApplies(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 63), settings);
     }
 
+    /// <summary>Not with little memory: a stall would fill the backlog, and delay expiries beyond rule L1.</summary>
     private static SimSettings SlowApplies(ChanceSource chance, SimSettings settings) =>
         settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || chance.Below(2) == 0
+        || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax
             ? settings
             : settings with { Faults = [.. settings.Faults, new(FaultKind.SlowApply, 6, 4_000_000)] };
 
