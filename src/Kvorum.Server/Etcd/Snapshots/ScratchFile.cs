@@ -27,7 +27,9 @@ internal sealed class ScratchFile : IDisposable
         var path = Path.Combine(directory, Name);
         lock (Naming)
         {
-            _file = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);
+            // Not truncated: ext4 would then write it all to the disk when it is closed, and delay the log's syncs.
+            _file = File.OpenHandle(
+                path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);
             new FileDisk().Delete(path); // Frees the name at once, also on Windows.
         }
     }
