@@ -9,13 +9,15 @@ namespace Kvorum.RocksDb;
 internal sealed class Moment
 {
     private readonly nint _snapshot;
+    private readonly (DeletedRangeSet Newest, DeletedRangeSet History) _markers;
     private int _holders = 1;
 
-    public Moment(Database database, in EngineState state, KeyCounter counter)
+    public Moment(Database database, in EngineState state, ScanCaches caches)
     {
         Database = database;
-        Counter = counter;
+        Caches = caches;
         State = state;
+        _markers = (caches.MarkersOf(Table.Newest).Known, caches.MarkersOf(Table.History).Known);
         database.Hold();
         _snapshot = Native.rocksdb_create_snapshot(database.Handle);
         Reads = Native.rocksdb_readoptions_create();
@@ -26,29 +28,40 @@ internal sealed class Moment
 
     public EngineState State { get; }
 
-    public KeyCounter Counter { get; }
+    public ScanCaches Caches { get; }
 
-    /// <summary>Read options that see this moment.</summary>
-    public nint Reads { get; }
+    /// <summary>Rises with each snapshot, also when maintenance takes another at the same revision.</summary>
+    public required long Number { get; init; }
+
+    /// <inheritdoc cref="ChangeIndex.From"/>
+    public required long IndexedFrom { get; init; }
+
+    /// <summary>Read options that see this moment. Throws if a row has outlived its view.</summary>
+    public nint Reads => Volatile.Read(ref _holders) > 0 ? field : throw new ObjectDisposedException(nameof(Moment));
 
     public RowReader Reader => field ??= new RowReader(
-        State.Generation, () => Database.OpenCursor(HeldReads),
-        (stored, destination) => Database.TryCopy(HeldReads, stored, destination));
+        State.Generation, (start, end) => Iterate(start, end),
+        (stored, destination) => Database.TryCopy(Reads, stored, destination));
 
-    /// <summary>Throws if a row has outlived its view.</summary>
-    private nint HeldReads =>
-        Volatile.Read(ref _holders) > 0 ? Reads : throw new ObjectDisposedException(nameof(Moment));
-
-    /// <summary>Read options for a walk over everything: it leaves the cache to others.</summary>
-    public nint CreateWalkReads()
+    /// <inheritdoc cref="Iterator(Database, nint, ReadOnlySpan{byte}, ReadOnlySpan{byte}, int?, bool)"/>
+    public Iterator Iterate(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, int? skipsMax = null, bool isWalk = false)
     {
-        const int readAheadBytes = 2 << 20;
-        var reads = Native.rocksdb_readoptions_create();
-        Native.rocksdb_readoptions_set_snapshot(reads, _snapshot);
-        Native.rocksdb_readoptions_set_fill_cache(reads, 0);
-        Native.rocksdb_readoptions_set_readahead_size(reads, readAheadBytes);
-        return reads;
+        ObjectDisposedException.ThrowIf(Volatile.Read(ref _holders) <= 0, this);
+        return new Iterator(Database, _snapshot, start, end, skipsMax, isWalk);
     }
+
+    /// <summary>A cursor over the newest rows or the history of a range.</summary>
+    public Cursor OpenCursor(Table table, in KeyRange range, bool isWalk = false)
+    {
+        var (start, end) = Keys.Bounds(State.Generation, table, range);
+        return new Cursor(this, start, end, isWalk);
+    }
+
+    /// <summary>The known runs of markers; those of this moment's start once a later one has added any.</summary>
+    public DeletedRangeSet KnownMarkers(Table table) =>
+        Caches.MarkersOf(table).Known is var known && known.Latest <= Number ? known
+        : table is Table.Newest ? _markers.Newest
+        : _markers.History;
 
     /// <summary>False when the moment is over; there is a newer one then, or the engine is closed.</summary>
     public bool TryHold()
@@ -70,9 +83,10 @@ internal sealed class Moment
 
     public void LetGo()
     {
+        var reads = Reads;
         if (Interlocked.Decrement(ref _holders) == 0)
         {
-            Native.rocksdb_readoptions_destroy(Reads);
+            Native.rocksdb_readoptions_destroy(reads);
             Native.rocksdb_release_snapshot(Database.Handle, _snapshot);
             Database.LetGo();
         }

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.Globalization;
 using Kvorum.Kv;
 using Kvorum.Storage;
 
@@ -44,6 +42,8 @@ public sealed partial class RocksEngine
 
     public long HistoryBytes => _isCounted ? Compressed(Math.Max(0, _sizes.History)) : 0;
 
+    internal bool IsMerging => _reclaimer.IsBusy;
+
     private long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
@@ -54,18 +54,13 @@ public sealed partial class RocksEngine
     {
         var revision = 0L;
         bytes = (long)(bytes / Volatile.Read(ref _compression));
-        using var cursor = _database.OpenCursor(_database.NewestReads);
-        var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
-        for (var entries = 0; entries < CountedRowsMax * EntriesPerRead && bytes > 0; isAtKey = cursor.MoveNext())
+        using var cursor = _database.Iterate(_workStart, Keys.Plain(_generation, Table.Superseded + 1, []));
+        var isAtKey = cursor.Seek(_workStart);
+        for (var entries = 0; isAtKey && entries < CountedRowsMax * EntriesPerRead && bytes > 0;)
         {
-            if (!isAtKey || !Keys.IsIn(cursor.Key, _generation, Table.Superseded))
-            {
-                break;
-            }
-
             entries += ((Obsolete)cursor.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
-            bytes -= ObsoleteBytes(cursor, _database.NewestReads);
-            revision = Keys.SupersededMain(cursor.Key);
+            bytes -= WorkEntry.Bytes(_database, cursor, _database.NewestReads);
+            (revision, isAtKey) = (Keys.RevisionOf(cursor.Key).Main, cursor.MoveNext());
         }
 
         return Math.Min(revision, Revision);
@@ -92,35 +87,15 @@ public sealed partial class RocksEngine
             return;
         }
 
-        var raw = _database.TextProperty("rocksdb.aggregated-table-properties")
-            .Split(';', StringSplitOptions.TrimEntries)
-            .Select(pair => pair.Split('='))
-            .Sum(pair => pair is ["raw key size" or "raw value size", var bytes]
-                ? long.Parse(bytes, CultureInfo.InvariantCulture)
-                : 0);
+        var raw = _database.SumOfTables("raw key size", "raw value size");
         Volatile.Write(ref _compression, fileBytes > 0 && fileBytes < raw ? (double)fileBytes / raw : 1);
     }
 
-    /// <summary>The size of what the work list's entry at the cursor drops.</summary>
-    private long ObsoleteBytes(Cursor entry, nint reads)
-    {
-        var kind = (Obsolete)entry.Key[^1];
-        if ((kind & Obsolete.Sized) != 0)
-        {
-            return BinaryPrimitives.ReadUInt32LittleEndian(entry.Value[^sizeof(uint)..]);
-        }
-
-        var place = kind == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
-        return _database.Get(reads, place) is { } stored
-            ? DataSizes.Of(Keys.HistoryKeyLength(place), stored.AsSpan(Rows.HistoryHeaderBytes - Rows.HeaderBytes))
-            : 0;
-    }
-
-    private void StoreSizes(PutBytes put)
+    private void StoreSizes(Batch batch)
     {
         if (_isCounted)
         {
-            put(Keys.Sizes, _sizes.Encode());
+            batch.Put(Keys.Sizes, _sizes.Encode());
         }
     }
 
@@ -129,7 +104,7 @@ public sealed partial class RocksEngine
         _sizes = isLoaded ? _stagedSizes : _sizes.Plus(_stagedSizes.Live, _stagedSizes.History);
         _stagedSizes = default;
         _isCounted |= isLoaded && _mayStoreSizes;
-        StoreSizes(_staging.Put);
+        StoreSizes(_staging.Batch);
     }
 
     /// <summary>Counts some of the rows that were written before sizes were stored.</summary>
@@ -142,28 +117,23 @@ public sealed partial class RocksEngine
         }
 
         _sizes = _count is null ? default : _sizes;
-        _count ??= (new Moment(_database, _newest.State, _counter), Keys.Plain(_generation, Table.Newest, []));
+        _count ??= (NewMoment(_newest.State, _newest.Number), Keys.Plain(_generation, Table.Newest, []));
         var (moment, next) = _count.Value;
-        using (var cursor = _database.OpenCursor(moment.Reads))
+        using (var cursor = moment.Iterate(next, Keys.Plain(_generation, Table.Superseded + 1, [])))
         {
             var isAtKey = cursor.Seek(next);
             for (var rows = 0; isAtKey && rows < CountedRowsMax; rows++)
             {
-                if (Keys.IsIn(cursor.Key, _generation, Table.History))
+                if (Keys.TableOf(cursor.Key) is Table.History)
                 {
-                    isAtKey = cursor.Seek(Keys.Plain(_generation, Table.Superseded, []));
+                    isAtKey = cursor.Seek(WorkAt(0));
                     continue;
                 }
 
-                var isLive = Keys.IsIn(cursor.Key, _generation, Table.Newest);
-                isAtKey = isLive || Keys.IsIn(cursor.Key, _generation, Table.Superseded);
-                if (isAtKey)
-                {
-                    _sizes = isLive
-                        ? _sizes.Plus(DataSizes.Of(cursor.Key.Length - Keys.PrefixBytes, cursor.Value), 0)
-                        : _sizes.Plus(0, ObsoleteBytes(cursor, moment.Reads));
-                    isAtKey = cursor.MoveNext();
-                }
+                _sizes = Keys.TableOf(cursor.Key) is Table.Newest
+                    ? _sizes.Plus(DataSizes.Of(cursor.Key.Length - Keys.PrefixBytes, cursor.Value), 0)
+                    : _sizes.Plus(0, WorkEntry.Bytes(_database, cursor, moment.Reads));
+                isAtKey = cursor.MoveNext();
             }
 
             if (isAtKey)
@@ -189,9 +159,18 @@ public sealed partial class RocksEngine
     /// limit on data. Files that are mostly waste are cheap to merge, so half the limit suffices for them. A store that
     /// is short of disk space or above its quota takes no writes, and cannot wait.
     /// </summary>
-    private bool IsReclaimDue()
+    /// <param name="isDropping">More rows are about to be dropped.</param>
+    private bool IsReclaimDue(bool isDropping)
     {
-        if (_droppedBytes == 0 || (_reclaimAboveBytes == long.MaxValue && !_isCounted))
+        // A backup may keep all old files until it ends, and markers are no reason to risk a full disk.
+        if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed)
+            && RoomBytes + BytesUsed is var needed
+            && Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
+        {
+            return true;
+        }
+
+        if (_droppedBytes == 0 || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
         {
             return false;
         }

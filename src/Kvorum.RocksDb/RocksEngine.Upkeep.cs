@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
@@ -30,12 +29,11 @@ public sealed partial class RocksEngine
     public void ScanRecords(RecordTable table, RecordRead read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        using var cursor = _staging.OpenCursor();
-        var isAtKey = cursor.Seek(Keys.Plain(_generation, TableOf(table), default));
-        while (isAtKey && Keys.IsIn(cursor.Key, _generation, TableOf(table)))
+        var (start, end) = Keys.Bounds(_generation, TableOf(table), KeyRange.From([]));
+        using var cursor = OpenStaged(start, end);
+        for (var isAtKey = cursor.Seek(start); isAtKey; isAtKey = cursor.MoveNext())
         {
             read(cursor.Key[Keys.PrefixBytes..], cursor.Value);
-            isAtKey = cursor.MoveNext();
         }
     }
 
@@ -46,45 +44,54 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        var hasMore = _supersededFrom <= _newest.State.Compacted && DropCompacted();
-        if ((!hasMore || _isCounted) && IsReclaimDue())
+        _caches.Probe(_newest);
+        var hasMore = DropCompacted() | _index.DropSlice(_newest.State.Compacted, _batch);
+        var rebuilds = !hasMore && _index.From > 0 && Volatile.Read(ref _freeBytes) >= RoomBytes;
+        if (rebuilds)
         {
+            _index.RebuildSlice(_newest, _batch);
+        }
+
+        if (!_batch.IsEmpty)
+        {
+            StoreSizes(_batch);
+            _database.Write(_batch);
             Enter(_newest.State); // The published view predates the drops, and would keep their rows.
+        }
+
+        var isCounting = CountSlice();
+        if (IsReclaimDue(isDropping: hasMore))
+        {
             _reclaimer.Request();
             _droppedBytes = 0;
         }
 
-        return CountSlice() || hasMore;
+        return isCounting || hasMore || (rebuilds && _index.From > 0);
     }
 
     /// <returns>Whether more rows may be left to drop.</returns>
     private bool DropCompacted()
     {
-        var dropped = 0;
-        using var cursor = _database.OpenCursor(_database.NewestReads);
-        var isAtKey = cursor.Seek(Keys.Superseded(_generation, new Revision(_supersededFrom, 0), Obsolete.Row));
-        while (isAtKey && Keys.IsIn(cursor.Key, _generation, Table.Superseded))
+        if (Keys.RevisionOf(_workStart).Main > _newest.State.Compacted)
         {
-            _supersededFrom = Keys.SupersededMain(cursor.Key);
-            if (_supersededFrom > _newest.State.Compacted || dropped >= DroppedRowsMax)
-            {
-                break;
-            }
+            return false;
+        }
 
-            var bytes = _isCounted || _count is not null ? ObsoleteBytes(cursor, _database.NewestReads) : 1;
+        var (dropped, end) = (0, WorkAt(_newest.State.Compacted + 1));
+        using var cursor = _database.Iterate(_workStart, end);
+        var isAtKey = cursor.Seek(_workStart);
+        for (; isAtKey && dropped < DroppedRowsMax; isAtKey = cursor.MoveNext())
+        {
+            var bytes = _isCounted || _count is not null
+                ? WorkEntry.Bytes(_database, cursor, _database.NewestReads)
+                : 1;
             (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes), _droppedBytes + bytes);
-            dropped += Drop((Obsolete)cursor.Key[^1], cursor.Value);
-            _batch.Delete(cursor.Key);
-            isAtKey = cursor.MoveNext();
+            dropped += WorkEntry.Drop(_database, cursor, _batch);
         }
 
-        if (!_batch.IsEmpty)
-        {
-            StoreSizes(_batch.Put);
-            _database.Write(_batch);
-        }
-
-        return dropped >= DroppedRowsMax;
+        _workStart = isAtKey ? cursor.Key.ToArray() : end;
+        _reclaimer.Markers += dropped;
+        return isAtKey;
     }
 
     public void Clear()
@@ -98,8 +105,8 @@ public sealed partial class RocksEngine
         EndCount();
         _stagedSizes = default;
         _generation++;
-        _counter = new KeyCounter(0); // The views of the old generation keep theirs.
-        (_keyCount, _compacted, _supersededFrom) = (0, 0, 0);
+        (_caches, _index) = (new ScanCaches(0), new ChangeIndex(_database, _generation)); // Views keep the old ones.
+        (_keyCount, _compacted, _workStart) = (0, 0, WorkAt(0));
     }
 
     public void Load(in Row row)
@@ -130,39 +137,6 @@ public sealed partial class RocksEngine
 
     private static Table TableOf(RecordTable table) => (Table)((int)Table.Records + (int)table);
 
-    /// <returns>The number of history rows deleted.</returns>
-    private int Drop(Obsolete kind, ReadOnlySpan<byte> entry)
-    {
-        var isSized = (kind & Obsolete.Sized) != 0;
-        var mayBeSeparate = !isSized
-            || BinaryPrimitives.ReadUInt32LittleEndian(entry[^sizeof(uint)..]) > Rows.InlineBytesMax;
-        entry = isSized ? entry[..^sizeof(uint)] : entry;
-        if (mayBeSeparate)
-        {
-            _batch.Delete(Keys.ValueOf((kind & Obsolete.Chain) == 0 ? entry : entry[..(entry.Length / 2)]));
-        }
-
-        if ((kind & Obsolete.Chain) == 0)
-        {
-            _batch.Delete(entry);
-            return 1;
-        }
-
-        // Point deletes, because many range tombstones slow down every read.
-        var last = entry[(entry.Length / 2)..];
-        var count = 1;
-        using var cursor = _database.OpenCursor(_database.NewestReads);
-        for (var isAtKey = cursor.Seek(entry[..last.Length]);
-            isAtKey && cursor.Key.SequenceCompareTo(last) < 0; isAtKey = cursor.MoveNext())
-        {
-            _batch.Delete(cursor.Key);
-            count++;
-        }
-
-        _batch.Delete(last);
-        return count;
-    }
-
     private void EndLoading()
     {
         WriteLoaded(isNewest: true, default);
@@ -184,7 +158,7 @@ public sealed partial class RocksEngine
         var key = _loadedKey.AsSpan(0, _loadedKeyLength);
         if (_loadedHeader.IsTombstone)
         {
-            AddTombstone(PutLoaded, key, _loadedHeader.Mod);
+            AddTombstone(isLoaded: true, key, _loadedHeader.Mod);
         }
         else if (isNewest)
         {
@@ -194,10 +168,10 @@ public sealed partial class RocksEngine
         }
         else
         {
-            AddHistory(PutLoaded, key, _loadedRow.AsSpan(0, _loadedRowLength), since, isExtended);
+            AddHistory(isLoaded: true, key, _loadedRow.AsSpan(0, _loadedRowLength), since, isExtended);
         }
 
-        if (_batch.Bytes >= LoadedBytesMax)
+        if (_batch.Length >= LoadedBytesMax)
         {
             _database.Write(_batch);
         }
@@ -205,7 +179,7 @@ public sealed partial class RocksEngine
 
     private void PutLoaded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        switch ((Table)key[Keys.PrefixBytes - 1])
+        switch (Keys.TableOf(key))
         {
             case Table.Newest: _loaders[0].Put(key, value); break;
             case Table.History: _loaders[1].Put(key, value); break;
@@ -223,10 +197,11 @@ public sealed partial class RocksEngine
         }
 
         // A needless range tombstone would keep the next snapshot's files out of the last level.
-        using var cursor = _database.OpenCursor(_database.NewestReads);
-        if (cursor.Seek(Keys.Generation(_generation + 1)))
+        var (start, end) = (Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+        using var cursor = _database.Iterate(start, end);
+        if (cursor.Seek(start))
         {
-            _batch.DeleteRange(Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+            _batch.DeleteRange(start, end);
         }
 
         _database.Write(_batch);

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
 using Kvorum.Kv;
 using Kvorum.Raft;
 
@@ -35,18 +36,22 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly TableLoader[] _loaders;
 
     private Moment _newest;
-    private KeyCounter _counter;
+    private ScanCaches _caches;
+    private ChangeIndex _index;
 
     /// <summary>Rows are written under this one; the published one but while a snapshot is loaded.</summary>
     private uint _generation;
 
     private long _keyCount;
     private long _compacted;
-    private long _supersededFrom;
+
+    /// <summary>No entry of the work list stands before this key.</summary>
+    private byte[] _workStart;
 
     /// <summary>The key whose newest row was looked up last, which is nearly always the one to be written.</summary>
     private byte[]? _foundKey;
 
+    private byte[]? _foundRow;
     private byte[] _row = new byte[1024];
     private byte[] _historyRow = new byte[1024];
     private int _isDisposed;
@@ -67,16 +72,17 @@ public sealed partial class RocksEngine : IDeltaEngine
             var stored = database.Get(database.NewestReads, Keys.State);
             var state = stored is null ? EngineState.Empty : EngineState.Decode(stored, path);
             (_generation, _keyCount, _compacted) = (state.Generation, state.KeyCount, state.Compacted);
-            _supersededFrom = state.SupersededFrom;
+            _workStart = WorkAt(state.SupersededFrom);
             if (database.Get(database.NewestReads, Keys.Sizes) is { } sizes)
             {
                 (_sizes, _isCounted) = (DataSizes.Decode(sizes, path), true);
             }
 
             Array.ForEach(_loaders, loader => loader.Discard());
+            (_caches, _index) = (new ScanCaches(state.Revision), new ChangeIndex(database, _generation));
+            _index.Open(state.Revision, _batch);
             DropOtherGenerations();
-            _counter = new KeyCounter(state.Revision);
-            _newest = new Moment(database, state, _counter);
+            _newest = NewMoment(state, number: 1);
             _trimming = NativeHeap.StartTrimming();
         }
         catch
@@ -122,7 +128,7 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     private RowReader StagedReader => field?.Generation == _generation
         ? field
-        : field = new RowReader(_generation, _staging.OpenCursor, _staging.TryCopy);
+        : field = new RowReader(_generation, OpenStaged, _staging.TryCopy);
 
     private Moment Newest => Volatile.Read(ref _newest);
 
@@ -174,62 +180,47 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row)
     {
-        if (!Find(key, out var stored))
-        {
-            row = default;
-            return false;
-        }
-
-        row = StagedReader.Read(_foundKey.AsSpan(Keys.PrefixBytes), stored);
-        return true;
+        var stored = Find(key);
+        row = stored is null ? default : StagedReader.Read(_foundKey.AsSpan(Keys.PrefixBytes), stored);
+        return stored is not null;
     }
 
     public void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        using var cursor = _staging.OpenCursor();
-        RocksView.ScanNewest(cursor, StagedReader, range, ref visitor);
+        var (start, end) = Keys.Bounds(_generation, Table.Newest, range);
+        _foundKey = null; // The scan's rows are taken in order, from the first.
+        using var cursor = _staging.Merge(new Cursor(_newest, start, end), end, keepsRows: true);
+        RocksView.ScanNewest(cursor, cursor.Seek(start), StagedReader, ref visitor);
     }
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {
-        CheckStaged(header.Mod.Main);
-        if (FindAgain(key, out var before))
-        {
-            _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
-            AddHistory(_staging.Put, key, before, header.Mod);
-        }
-        else
+        var (place, before) = Supersede(key, header.Mod);
+        if (before is null)
         {
             _keyCount++;
-            _counter.Record(key, header.Mod.Main, isCreated: true);
+            _caches.OnCreated(place, header.Mod.Main);
         }
 
-        PutNewest(key, WriteRow(ref _row, key, value, header, isLoaded: false));
+        PutNewest(place, WriteRow(ref _row, key, value, header, isLoaded: false), isNew: before is null);
     }
 
     public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
     {
-        CheckStaged(header.Mod.Main);
-        var exists = FindAgain(key, out var before);
-        Invariant.Holds(exists, "A delta follows a value.");
-        _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
-        AddHistory(_staging.Put, key, before, header.Mod, isExtended: true);
-        PutNewest(key, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta));
+        var (place, before) = Supersede(key, header.Mod, isExtended: true);
+        Invariant.Holds(before is not null, "A delta follows a value.");
+        PutNewest(place, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta), isNew: false);
     }
 
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
     {
-        CheckStaged(revision.Main);
-        var exists = FindAgain(key, out var before);
-        Invariant.Holds(exists, "Only a key that exists is deleted.");
-        _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
-        AddHistory(_staging.Put, key, before, revision);
-        _staging.Delete(_foundKey);
-        _foundKey = null;
-        _keyCount--;
-        _counter.Record(key, revision.Main, isCreated: false);
-        AddTombstone(_staging.Put, key, revision);
+        var (place, before) = Supersede(key, revision, isDelete: true);
+        Invariant.Holds(before is not null, "Only a key that exists is deleted.");
+        _staging.Delete(place);
+        (_keyCount, _reclaimer.Markers) = (_keyCount - 1, _reclaimer.Markers + 1);
+        _caches.OnDeleted(place, revision.Main);
+        AddTombstone(isLoaded: false, key, revision);
     }
 
     public void Compact(long revision) => _compacted = Math.Max(_compacted, revision);
@@ -242,14 +233,21 @@ public sealed partial class RocksEngine : IDeltaEngine
         if (isLoaded)
         {
             EndLoading();
-            _counter = new KeyCounter(revision);
+            _caches = new ScanCaches(revision);
+            _index.Open(revision, _staging.Batch);
         }
 
-        var state = new EngineState(_generation, applied, revision, _compacted, _keyCount, _supersededFrom);
-        _staging.Put(Keys.State, state.Encode());
+        if (isLoaded || revision > _newest.State.Revision)
+        {
+            _index.Publish(_staging.Batch, revision);
+        }
+
+        var state = new EngineState(
+            _generation, applied, revision, _compacted, _keyCount, Keys.RevisionOf(_workStart).Main);
+        _staging.Batch.Put(Keys.State, state.Encode());
         PublishSizes(isLoaded);
         _foundKey = null;
-        _database.Write(_staging);
+        _staging.Write();
         Enter(state);
         if (isLoaded)
         {
@@ -333,12 +331,16 @@ public sealed partial class RocksEngine : IDeltaEngine
     private void Enter(in EngineState state)
     {
         var before = _newest;
-        Volatile.Write(ref _newest, new Moment(_database, state, _counter));
+        Volatile.Write(ref _newest, NewMoment(state, before.Number + 1));
         before.LetGo();
     }
 
-    private void CheckStaged(long main) => Invariant.Holds(
-        IsLoading || main > _newest.State.Revision, "What is staged lies above the published revision.");
+    private Moment NewMoment(in EngineState state, long number) =>
+        new(_database, state, _caches) { Number = number, IndexedFrom = _index.From };
+
+    private IForwardCursor OpenStaged(byte[] start, byte[] end) => _staging.Merge(_database.Iterate(start, end), end);
+
+    private byte[] WorkAt(long revision) => Keys.Superseded(_generation, new Revision(revision, 0), Obsolete.Row);
 
     /// <summary>Encodes a row, and stores a large value apart from it.</summary>
     private ReadOnlySpan<byte> WriteRow(
@@ -349,84 +351,109 @@ public sealed partial class RocksEngine : IDeltaEngine
             return Rows.Write(ref buffer, header, value);
         }
 
-        PutBytes put = isLoaded ? PutLoaded : _staging.Put;
-        put(Keys.Value(_generation, key, header.Mod), value);
+        Store(isLoaded, Keys.Value(_generation, key, header.Mod), value, isRead: true);
         return Rows.WriteSeparate(ref buffer, header, value.Length);
     }
 
-    private void PutNewest(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
+    private void PutNewest(byte[] place, ReadOnlySpan<byte> row, bool isNew)
     {
-        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(key.Length, row), 0);
-        _staging.Put(_foundKey, row);
-        _foundKey = null;
-    }
-
-    private bool Find(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
-    {
-        _foundKey = Keys.Plain(_generation, Table.Newest, key);
-        return _staging.Find(_foundKey, out stored);
+        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(place.Length - Keys.PrefixBytes, row), 0);
+        _staging.Put(place, row, isNew);
     }
 
     /// <summary>The state machine looks at a key before it writes it: then the answer is at hand.</summary>
-    private bool FindAgain(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    [MemberNotNull(nameof(_foundKey))]
+    private byte[]? Find(ReadOnlySpan<byte> key)
     {
-        if (_foundKey is not null && _foundKey.AsSpan(Keys.PrefixBytes).SequenceEqual(key))
+        if (_foundKey is null || !_foundKey.AsSpan(Keys.PrefixBytes).SequenceEqual(key))
         {
-            return _staging.FoundLast(out stored);
+            var place = Keys.Plain(_generation, Table.Newest, key);
+            (_foundRow, _foundKey) = (_staging.Get(place), place);
         }
 
-        return Find(key, out stored);
+        return _foundRow;
     }
 
-    private delegate void PutBytes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
+    /// <summary>Begins a change of a key: indexes it, and copies its newest row, if any, to the history.</summary>
+    private (byte[] Place, byte[]? Row) Supersede(
+        ReadOnlySpan<byte> key, Revision revision, bool isExtended = false, bool isDelete = false)
+    {
+        Invariant.Holds(
+            IsLoading || revision.Main > _newest.State.Revision, "What is staged lies above the published revision.");
+        var (before, place) = (Find(key), _foundKey);
+        _foundKey = null;
+        _index.Add(_staging.Batch, key, revision, isDelete);
+        if (before is not null)
+        {
+            _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
+            AddHistory(isLoaded: false, key, before, revision, isExtended);
+        }
+
+        return (place, before);
+    }
 
     /// <summary>A row is not the newest from <paramref name="since"/> on.</summary>
     /// <param name="isExtended">The next row is a delta, so this one stays until their chain ends.</param>
     private void AddHistory(
-        PutBytes put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended = false)
+        bool isLoaded, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended)
     {
         var place = Keys.History(_generation, key, Rows.Header(stored).Mod);
-        put(place, Rows.WriteHistory(ref _historyRow, since.Main, stored));
-        if (isExtended)
+        Store(isLoaded, place, Rows.WriteHistory(ref _historyRow, since.Main, stored), isRead: isExtended);
+        _caches.MarkersOf(Table.History).OnCreated(place, since.Main);
+        if (!isExtended)
         {
-            return;
-        }
-
-        if (Rows.IsDelta(stored))
-        {
-            var first = Keys.History(_generation, key, Rows.ChainStart(stored));
-            AddWork(put, since, Obsolete.Chain, [.. first, .. place], DataSizes.Of(key.Length, stored));
-        }
-        else
-        {
-            AddWork(put, since, Obsolete.Row, place, DataSizes.Of(key.Length, stored));
+            var isChain = Rows.IsDelta(stored);
+            byte[] places = isChain ? [.. Keys.History(_generation, key, Rows.ChainStart(stored)), .. place] : place;
+            AddWork(isLoaded, since, isChain ? Obsolete.Chain : Obsolete.Row, places, DataSizes.Of(key.Length, stored));
         }
     }
 
     /// <summary>A tombstone is needed up to its revision, whatever comes after it.</summary>
-    private void AddTombstone(PutBytes put, ReadOnlySpan<byte> key, Revision revision)
+    private void AddTombstone(bool isLoaded, ReadOnlySpan<byte> key, Revision revision)
     {
         var place = Keys.History(_generation, key, revision);
         var row = Rows.Write(ref _row, new RowHeader(revision, 0, 0, 0, IsTombstone: true), default);
-        put(place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
+        Store(isLoaded, place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
+        _caches.MarkersOf(Table.History).OnCreated(place, revision.Main);
         var since = new Revision(revision.Main + 1, revision.Sub);
-        AddWork(put, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
+        AddWork(isLoaded, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
     }
 
     /// <summary>Adds an entry to compaction's work list. With the size in it, dropping a row needs no read.</summary>
-    private void AddWork(PutBytes put, Revision since, Obsolete kind, ReadOnlySpan<byte> places, long bytes)
+    private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] places, long bytes)
     {
         _stagedSizes = _stagedSizes.Plus(0, bytes);
         if (_mayStoreSizes)
         {
-            var entry = new byte[places.Length + sizeof(uint)];
-            places.CopyTo(entry);
-            BinaryPrimitives.WriteUInt32LittleEndian(entry.AsSpan(places.Length), (uint)bytes);
-            put(Keys.Superseded(_generation, since, kind | Obsolete.Sized), entry);
+            (places, kind) = ([.. places, 0, 0, 0, 0], kind | Obsolete.Sized);
+            BinaryPrimitives.WriteUInt32LittleEndian(places.AsSpan(^sizeof(uint)), (uint)bytes);
+        }
+
+        var entry = Keys.Superseded(_generation, since, kind);
+        if (!isLoaded && (kind & Obsolete.Tombstone) != 0)
+        {
+            _staging.PutLater(entry, places); // It lies apart from the entry of the deleted row.
         }
         else
         {
-            put(Keys.Superseded(_generation, since, kind), places);
+            Store(isLoaded, entry, places);
+        }
+    }
+
+    /// <param name="isRead">The writer may read it before the next publish.</param>
+    private void Store(bool isLoaded, byte[] key, ReadOnlySpan<byte> value, bool isRead = false)
+    {
+        if (isLoaded)
+        {
+            PutLoaded(key, value);
+        }
+        else if (isRead)
+        {
+            _staging.Put(key, value);
+        }
+        else
+        {
+            _staging.Batch.Put(key, value);
         }
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Kvorum.Kv;
 using Kvorum.Raft;
 
@@ -32,152 +31,186 @@ internal sealed class RocksView(Moment moment) : IEngineView
     {
         var open = Check(atRevision);
         row = default;
-        var stored = open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
+        var stored = GetNewest(open, key);
         if (stored is not null && Rows.Header(stored).Mod.Main <= atRevision)
         {
             row = open.Reader.Read(key.ToArray(), stored);
             return true;
         }
 
-        return atRevision < open.State.Revision && TryGetOld(open, key, atRevision, out row);
+        return atRevision < open.State.Revision && new PastReader(open, atRevision).TryGetOld(key, out row);
     }
 
     public void Scan<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Check(atRevision);
-        using var newest = open.Database.OpenCursor(open.Reads);
-        using var values = new ValueCursor(open.Database, open.Reads, seeksAgain: false);
+        using var values = new ValueCursor(open, range, isWalk: false);
         var reader = open.Reader.InOrder(values);
         if (atRevision == open.State.Revision)
         {
-            ScanNewest(newest, reader, range, ref visitor);
-            return;
+            using var newest = open.OpenCursor(Table.Newest, range);
+            ScanNewest(newest, newest.SeekFirst(), reader, ref visitor);
         }
-
-        using var history = open.Database.OpenCursor(open.Reads);
-        var walk = new RowWalk(history, newest, reader, range);
-        while (walk.MoveNext())
+        else
         {
-            if (walk.Header.Mod.Main <= atRevision && atRevision < walk.Since && !walk.Header.IsTombstone
-                && !visitor.Visit(walk.Row))
-            {
-                return;
-            }
+            new PastReader(open, atRevision).Scan(range, reader, ref visitor);
         }
     }
 
-    public long Count(in KeyRange range, long atRevision) => Check(atRevision).Counter.Count(this, range, atRevision);
+    public long Count(in KeyRange range, long atRevision) =>
+        Check(atRevision).Caches.Counter.Count(this, range, atRevision);
 
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Check(atRevision);
-        var generation = open.State.Generation;
-        using var cursor = open.Database.OpenCursor(open.Reads);
-        var end = range.IsUnbounded ? null : range.End.ToArray();
-        var newest = KeyBefore(cursor, generation, Table.Newest, end);
-        if (atRevision == open.State.Revision)
+        if (atRevision < open.State.Revision)
         {
-            var isAtKey = newest is not null;
-            while (isAtKey && cursor.Key[Keys.PrefixBytes..] is var key && range.Start.SequenceCompareTo(key) <= 0
-                && visitor.Visit(open.Reader.Read(key, cursor.Value)))
-            {
-                isAtKey = cursor.MovePrevious() && Keys.IsIn(cursor.Key, generation, Table.Newest);
-            }
-
+            new PastReader(open, atRevision).ScanBackward(range, ref visitor);
             return true;
         }
 
-        // A key that was deleted after the revision is in the history only.
-        var old = KeyBefore(cursor, generation, Table.History, end);
-        while (true)
+        using var newest = open.OpenCursor(Table.Newest, range);
+        var isAtKey = newest.SeekLast();
+        while (isAtKey && visitor.Visit(open.Reader.Read(newest.Key[Keys.PrefixBytes..], newest.Value)))
         {
-            var order = newest.AsSpan().SequenceCompareTo(old);
-            var key = order >= 0 ? newest : old;
-            if (key is null || range.Start.SequenceCompareTo(key) > 0
-                || (TryGet(key, atRevision, out var row) && !visitor.Visit(row)))
-            {
-                return true;
-            }
-
-            newest = order >= 0 ? KeyBefore(cursor, generation, Table.Newest, key) : newest;
-            old = order <= 0 ? KeyBefore(cursor, generation, Table.History, key) : old;
+            isAtKey = newest.MovePrevious();
         }
+
+        return true;
     }
 
     public void ScanAll<TVisitor>(ref TVisitor visitor)
-        where TVisitor : IRowVisitor, allows ref struct => ScanHistory(KeyRange.From(default), 0, ref visitor);
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var steps = long.MaxValue;
+        ScanHistory(KeyRange.From(default), 0, isWalk: true, ref steps, ref visitor);
+    }
 
     public void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
+        var steps = long.MaxValue;
+        TryScanHistory(range, fromRevision, ref steps, ref visitor);
+    }
+
+    public bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        ScanHistory(range, fromRevision, isWalk: false, ref steps, ref visitor);
+        return steps >= 0;
+    }
+
+    public long? ScanChanges<TVisitor>(in KeyRange range, long fromRevision, long skipsMax, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
         var open = Open;
-        var reads = open.CreateWalkReads();
-        try
+        var generation = open.State.Generation;
+        var last = new Revision(Math.Max(fromRevision, Math.Max(open.State.Compacted, 1)) - 1, int.MaxValue);
+        if (last.Main + 1 < open.IndexedFrom)
         {
-            using var history = open.Database.OpenCursor(reads);
-            using var newest = open.Database.OpenCursor(reads);
-            using var values = new ValueCursor(open.Database, reads, seeksAgain: true);
-            var isEveryRow = fromRevision <= open.State.Compacted + 1;
-            var walk = new RowWalk(history, newest, isEveryRow ? open.Reader.InOrder(values) : open.Reader, range);
-            ScanHistory(walk, open.State.Compacted, fromRevision, ref visitor);
-            HistorySteps += walk.Steps;
+            return null;
         }
-        finally
+
+        var start = Keys.Change(generation, new Revision(last.Main + 1, 0));
+        using var blocks = open.Iterate(start, Keys.Plain(generation, Table.Changes + 1, []));
+        for (var isAtKey = blocks.Seek(start); isAtKey; isAtKey = blocks.MoveNext())
         {
-            Native.rocksdb_readoptions_destroy(reads);
+            for (var rest = blocks.Value; !rest.IsEmpty;)
+            {
+                // The first block may begin earlier, and a rebuilt index may have a change twice.
+                var key = ChangeBlock.Take(ref rest, out var revision, out var isDelete);
+                if (revision.CompareTo(last) <= 0)
+                {
+                    continue;
+                }
+
+                last = revision;
+                HistorySteps++;
+                if (range.Contains(key)
+                    ? TryGetChange(open, key, revision, isDelete, out var row) && !visitor.Visit(row)
+                    : --skipsMax < 0)
+                {
+                    return revision.Main - 1;
+                }
+            }
         }
+
+        return open.State.Revision;
     }
 
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.LetGo();
 
-    /// <summary>Visits the newest rows of a range, from wherever the cursor reads.</summary>
+    /// <summary>Visits the newest rows from the cursor's on.</summary>
     internal static void ScanNewest<TVisitor>(
-        Cursor cursor, RowReader reader, in KeyRange range, ref TVisitor visitor)
+        IForwardCursor cursor, bool isAtKey, RowReader reader, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var isAtKey = cursor.Seek(Keys.Plain(reader.Generation, Table.Newest, range.Start));
-        while (isAtKey && Keys.IsIn(cursor.Key, reader.Generation, Table.Newest))
+        while (isAtKey && visitor.Visit(reader.Read(cursor.Key[Keys.PrefixBytes..], cursor.Value)))
         {
-            var key = cursor.Key[Keys.PrefixBytes..];
-            var stored = cursor.Value;
-            if (range.EndsBefore(key) || !visitor.Visit(reader.Read(key, stored)))
-            {
-                return;
-            }
-
             isAtKey = cursor.MoveNext();
         }
+    }
+
+    private static byte[]? GetNewest(Moment open, ReadOnlySpan<byte> key) =>
+        open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
+
+    /// <returns>False if the compacted revision changed the key again: only its last change is left.</returns>
+    private static bool TryGetChange(Moment open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
+    {
+        var isCompacted = revision.Main == open.State.Compacted;
+        var newest = isDelete && !isCompacted ? null : GetNewest(open, key);
+        var mod = newest is null ? default : Rows.Header(newest).Mod;
+        row = newest is not null && mod == revision ? open.Reader.Read(key, newest)
+            : new Row(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true));
+        if (mod == revision || (isDelete && !isCompacted))
+        {
+            return true;
+        }
+
+        if (isCompacted)
+        {
+            using var history = new PastReader(open, revision.Main).OpenHistory(key);
+            if (mod.Main == revision.Main || !history.SeekLast() || Keys.RevisionOfHistory(history.Key) != revision)
+            {
+                return false;
+            }
+        }
+
+        var stored = open.Database.Get(open.Reads, Keys.History(open.State.Generation, key, revision))
+            ?? throw new EngineCorruptException("The engine's files are corrupt: a row of the history is missing.");
+        row = open.Reader.Read(key, stored.AsSpan(8), isDelete);
+        return true;
     }
 
     /// <summary>
     /// Leaves out what the compacted revision has dropped, even where it is still stored: how far the background work
     /// has come must not show.
     /// </summary>
-    private static void ScanHistory<TVisitor>(
-        RowWalk walk, long compacted, long fromRevision, ref TVisitor visitor)
+    /// <param name="steps">Falls below zero if the scan gives up.</param>
+    private void ScanHistory<TVisitor>(
+        in KeyRange range, long fromRevision, bool isWalk, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
+        var open = Open;
+        var compacted = open.State.Compacted;
+        using var walk = new RowWalk(open, range, isWalk);
+        using var values = new ValueCursor(open, range, isWalk);
+        var reader = open.Reader.InOrder(values);
+
         // A tombstone of the compacted revision itself counts unless that revision put the key again: the next row
         // tells.
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
-        while (walk.MoveNext(fromRevision))
+        var wantsMore = true;
+        while (wantsMore && walk.MoveNext(fromRevision) && --steps >= 0)
         {
             var header = walk.Header;
-            if (waitingKey is not null)
-            {
-                var isDropped = header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey);
-                if (!isDropped && !visitor.Visit(new Row(waitingKey, default, waiting)))
-                {
-                    return;
-                }
-
-                waitingKey = null;
-            }
-
-            if (walk.Since <= compacted || header.Mod.Main < fromRevision
+            wantsMore = waitingKey is null || (header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey))
+                || visitor.Visit(new Row(waitingKey, default, waiting));
+            waitingKey = null;
+            if (!wantsMore || walk.Since <= compacted || header.Mod.Main < fromRevision
                 || (header.IsTombstone && header.Mod.Main < compacted))
             {
                 continue;
@@ -187,54 +220,18 @@ internal sealed class RocksView(Moment moment) : IEngineView
             {
                 (waitingKey, waiting) = (walk.Key.ToArray(), header);
             }
-            else if (!visitor.Visit(walk.Row))
+            else
             {
-                return;
+                wantsMore = visitor.Visit(walk.Read(reader));
             }
         }
 
-        if (waitingKey is not null)
+        if (waitingKey is not null && steps >= 0)
         {
             visitor.Visit(new Row(waitingKey, default, waiting));
         }
-    }
 
-    /// <summary>The last key of a table before an end, or of all without one; null when there is none.</summary>
-    private static byte[]? KeyBefore(Cursor cursor, uint generation, Table table, byte[]? end)
-    {
-        var sought = end is null ? Keys.Plain(generation, table + 1, default)
-            : table is Table.History ? Keys.HistoryStart(generation, end)
-            : Keys.Plain(generation, table, end);
-        if (!cursor.SeekBefore(sought) || !Keys.IsIn(cursor.Key, generation, table))
-        {
-            return null;
-        }
-
-        var key = cursor.Key.ToArray();
-        return table is Table.History ? key[..Keys.ReadHistory(cursor.Key, key, out _)] : key[Keys.PrefixBytes..];
-    }
-
-    /// <summary>The last row of the history at or before a revision, if the key existed then.</summary>
-    private static bool TryGetOld(Moment open, ReadOnlySpan<byte> key, long atRevision, out Row row)
-    {
-        row = default;
-        using var cursor = open.Database.OpenCursor(open.Reads);
-        var sought = Keys.History(open.State.Generation, key, new Revision(atRevision, int.MaxValue));
-        if (!cursor.SeekBack(sought) || cursor.Key.Length != sought.Length
-            || !cursor.Key[..^Keys.RevisionBytes].SequenceEqual(sought.AsSpan()[..^Keys.RevisionBytes]))
-        {
-            return false;
-        }
-
-        var stored = cursor.Value;
-        var since = BinaryPrimitives.ReadInt64LittleEndian(stored);
-        if (since <= atRevision) // Tombstones are below every revision.
-        {
-            return false;
-        }
-
-        row = open.Reader.Read(key.ToArray(), LargeArray.Copy(stored[8..]));
-        return true;
+        HistorySteps += walk.Steps;
     }
 
     private Moment Check(long atRevision)

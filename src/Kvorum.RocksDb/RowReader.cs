@@ -3,12 +3,13 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>Decodes the stored rows of one view, or of the writer.</summary>
-/// <param name="openCursor">Reads the same state that the rows come from.</param>
+/// <param name="openCursor">Reads from a start to an excluded end, in the same state that the rows come from.</param>
 /// <param name="copy">So does this.</param>
-internal sealed class RowReader(uint generation, Func<Cursor> openCursor, RowReader.TryCopy copy)
+internal sealed class RowReader(
+    uint generation, Func<byte[], byte[], IForwardCursor> openCursor, RowReader.TryCopy copy)
 {
     /// <summary>False unless the stored key has exactly as many bytes as the destination.</summary>
-    public delegate bool TryCopy(ReadOnlySpan<byte> stored, Span<byte> destination);
+    public delegate bool TryCopy(byte[] stored, Span<byte> destination);
 
     public uint Generation => generation;
 
@@ -50,11 +51,12 @@ internal sealed class RowReader(uint generation, Func<Cursor> openCursor, RowRea
     }
 
     /// <summary>The rows before a delta are adjacent in the history table, so one seek finds them all.</summary>
-    private sealed class Chain(RowReader reader, byte[] start, Func<Cursor> openCursor) : DeltaChain
+    private sealed class Chain(RowReader reader, byte[] start, Func<byte[], byte[], IForwardCursor> openCursor)
+        : DeltaChain
     {
         public override void CopyTo(Span<byte> prefix)
         {
-            using var cursor = openCursor();
+            using var cursor = openCursor(start, [.. start.AsSpan()[..^Keys.RevisionBytes], 0xFF]);
             Check(cursor.Seek(start) && cursor.Key.SequenceEqual(start));
             var first = WholeValue(cursor.Value[8..])[..^1];
             Check(first.TryCopyTo(prefix));

@@ -7,39 +7,41 @@ namespace Kvorum.RocksDb;
 /// Walks over all stored versions of a range, by key, then rising revision: the history and the newest rows side by
 /// side.
 /// </summary>
-internal sealed class RowWalk
+internal sealed class RowWalk : IDisposable
 {
     /// <summary>A seek costs about as much as this many steps.</summary>
     private const int StepsPerSeek = 32;
 
-    private readonly RowReader _reader;
+    private readonly uint _generation;
     private readonly Cursor _history;
     private readonly Cursor _newest;
 
-    /// <summary>The first key behind the range; null when it has no end.</summary>
-    private readonly byte[]? _end;
+    /// <summary>Where the next move takes the history's cursor, if not to its next row.</summary>
+    private byte[]? _sought;
 
     private byte[] _historyKey = [];
+    private byte[] _previousKey = [];
     private int _historyKeyLength;
+
+    /// <summary>Steps in the history of the current key, since the last seek.</summary>
+    private int _versions;
+
     private bool _hasHistory;
     private bool _hasNewest;
-    private bool _isStarted;
     private bool _isAtHistory;
 
-    public RowWalk(Cursor history, Cursor newest, RowReader reader, in KeyRange range)
+    /// <param name="isWalk">It reads everything, so it reads ahead and leaves the cache to others.</param>
+    /// <param name="firstRevision">The versions of the range's first key before this one may be left out.</param>
+    public RowWalk(Moment moment, in KeyRange range, bool isWalk = false, Revision firstRevision = default)
     {
-        _history = history;
-        _newest = newest;
-        _reader = reader;
-        _end = range.IsUnbounded ? null : range.End.ToArray();
-        _hasHistory = HoldsHistory(history.Seek(Keys.HistoryStart(reader.Generation, range.Start).AsSpan()[..^2]));
-        _hasNewest = HoldsNewest(newest.Seek(Keys.Plain(reader.Generation, Table.Newest, range.Start)));
+        _generation = moment.State.Generation;
+        _history = moment.OpenCursor(Table.History, range, isWalk);
+        _newest = moment.OpenCursor(Table.Newest, range, isWalk);
+        _sought = Keys.History(_generation, range.Start, firstRevision);
     }
 
     /// <summary>Valid until the next move, like the row.</summary>
     public ReadOnlySpan<byte> Key => _isAtHistory ? HistoryKey : NewestKey;
-
-    public Row Row => _reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
 
     public RowHeader Header { get; private set; }
 
@@ -54,22 +56,20 @@ internal sealed class RowWalk
 
     private ReadOnlySpan<byte> NewestKey => _newest.Key[Keys.PrefixBytes..];
 
-    /// <param name="fromRevision">Rows below it may be skipped.</param>
-    public bool MoveNext(long fromRevision = 0)
+    public Row Read(RowReader reader) =>
+        reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
+
+    /// <param name="fromRevision">Rows that were superseded before it may be skipped, or repeated.</param>
+    /// <param name="toRevision">Rows after it may be skipped.</param>
+    public bool MoveNext(long fromRevision = 0, long toRevision = long.MaxValue)
     {
-        Steps++;
-        if (_isStarted && _isAtHistory)
+        _hasNewest = Steps++ == 0 ? _newest.SeekFirst() : _isAtHistory ? _hasNewest : _newest.MoveNext();
+        if (_sought is not null || _isAtHistory)
         {
-            _hasHistory = HoldsHistory(Header.Mod.Main < fromRevision && Steps % StepsPerSeek == 0
-                ? _history.Seek(Keys.History(_reader.Generation, HistoryKey, new Revision(fromRevision, 0)))
-                : _history.MoveNext());
-        }
-        else if (_isStarted)
-        {
-            _hasNewest = HoldsNewest(_newest.MoveNext());
+            _hasHistory = ReadKey(_sought is null ? MoveHistory(fromRevision, toRevision) : _history.Seek(_sought));
+            _sought = null;
         }
 
-        _isStarted = true;
         _isAtHistory = _hasHistory && (!_hasNewest || HistoryKey.SequenceCompareTo(NewestKey) <= 0);
         if (_isAtHistory)
         {
@@ -88,25 +88,41 @@ internal sealed class RowWalk
         return _isAtHistory || _hasNewest;
     }
 
-    private bool IsPast(ReadOnlySpan<byte> key) => _end is not null && key.SequenceCompareTo(_end) >= 0;
+    /// <summary>Lets the next move skip the history of the keys before this one, which have no newest row.</summary>
+    public void SkipTo(ReadOnlySpan<byte> key) => _sought = Keys.HistoryStart(_generation, key);
 
-    private bool HoldsNewest(bool isAtKey) =>
-        isAtKey && Keys.IsIn(_newest.Key, _reader.Generation, Table.Newest) && !IsPast(NewestKey);
-
-    private bool HoldsHistory(bool isAtKey)
+    public void Dispose()
     {
-        if (!isAtKey || !Keys.IsIn(_history.Key, _reader.Generation, Table.History))
+        _history.Dispose();
+        _newest.Dispose();
+    }
+
+    /// <summary>Seeks past the unwanted versions of a key that has many.</summary>
+    private bool MoveHistory(long fromRevision, long toRevision)
+    {
+        if (++_versions < StepsPerSeek || (Since >= fromRevision && Header.Mod.Main <= toRevision))
         {
-            return false;
+            return _history.MoveNext();
         }
 
-        var stored = _history.Key;
-        if (_historyKey.Length < stored.Length)
+        _versions = 0;
+        return Since < fromRevision
+            ? _history.SeekBefore(Keys.History(_generation, HistoryKey, new Revision(fromRevision, 0)))
+            : _history.Seek(Keys.History(_generation, HistoryKey, new Revision(long.MaxValue, int.MaxValue)));
+    }
+
+    private bool ReadKey(bool isAtKey)
+    {
+        if (isAtKey)
         {
-            _historyKey = new byte[stored.Length * 2];
+            var stored = _history.Key;
+            var previous = HistoryKey;
+            (_historyKey, _previousKey) = (
+                _previousKey.Length < stored.Length ? new byte[stored.Length * 2] : _previousKey, _historyKey);
+            _historyKeyLength = Keys.ReadHistory(stored, _historyKey);
+            _versions = HistoryKey.SequenceEqual(previous) ? _versions : 0;
         }
 
-        _historyKeyLength = Keys.ReadHistory(stored, _historyKey, out _);
-        return !IsPast(HistoryKey);
+        return isAtKey;
     }
 }

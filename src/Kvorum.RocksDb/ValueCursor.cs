@@ -1,23 +1,29 @@
+using Kvorum.Kv;
+
 namespace Kvorum.RocksDb;
 
 /// <summary>
 /// Finds the large values of a scan, which lie in the order of its rows. A step costs less than a lookup, and a seek
 /// costs more, because it reads a block of every level.
 /// </summary>
-/// <param name="seeksAgain">
+/// <param name="isWalk">
 /// The scan reads nearly all versions, so a gap is an exception. Otherwise the first gap ends the use of the cursor:
 /// each old version in it would be decompressed in vain.
 /// </param>
-internal sealed class ValueCursor(Database database, nint reads, bool seeksAgain) : IDisposable
+internal sealed class ValueCursor(Moment moment, KeyRange range, bool isWalk) : IDisposable
 {
-    private readonly int _stepsMax = seeksAgain ? 4 : 1;
-    private Cursor? _cursor;
+    /// <summary>Deleted values are a gap too.</summary>
+    private const int SkipsMax = 8;
+
+    private readonly int _stepsMax = isWalk ? 4 : 1;
+    private readonly byte[] _end = Keys.Bounds(moment.State.Generation, Table.Values, range).End;
+    private Iterator? _cursor;
     private bool _hasMoved;
     private bool _isAtKey;
     private bool _isOver;
 
     /// <returns>A cursor at the value; null if the caller is to look it up.</returns>
-    public Cursor? MoveTo(ReadOnlySpan<byte> stored)
+    public Iterator? MoveTo(ReadOnlySpan<byte> stored)
     {
         // Many scans read only one value.
         var isFirst = !_hasMoved;
@@ -27,8 +33,8 @@ internal sealed class ValueCursor(Database database, nint reads, bool seeksAgain
             return null;
         }
 
-        var maySeek = seeksAgain || _cursor is null;
-        _cursor ??= database.OpenCursor(reads);
+        var maySeek = isWalk || _cursor is null;
+        _cursor ??= moment.Iterate(stored, _end, SkipsMax, isWalk);
         for (var steps = 0; _isAtKey && steps < _stepsMax && _cursor.Key.SequenceCompareTo(stored) < 0; steps++)
         {
             _isAtKey = _cursor.MoveNext();
@@ -49,5 +55,5 @@ internal sealed class ValueCursor(Database database, nint reads, bool seeksAgain
         _cursor?.Dispose();
     }
 
-    private bool IsAt(Cursor cursor, ReadOnlySpan<byte> stored) => _isAtKey && cursor.Key.SequenceEqual(stored);
+    private bool IsAt(Iterator cursor, ReadOnlySpan<byte> stored) => _isAtKey && cursor.Key.SequenceEqual(stored);
 }

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node.Tests;
 
-/// <summary>Catching up with a plan gives what queries give, and scans the range only a few times.</summary>
+/// <summary>Catching up in batches gives what one query gives, and watchers of one range share a scan.</summary>
 public sealed class HistoryReaderTests : IDisposable
 {
     private const int BatchBytes = 32 * 1024;
@@ -30,15 +30,14 @@ public sealed class HistoryReaderTests : IDisposable
     public void Dispose() => _engine.Dispose();
 
     [Theory]
-    [InlineData(32 << 20, false, false, 2)]
-    [InlineData(1 << 20, false, false, 12)]
-    [InlineData(32 << 20, true, false, 2)]
-    [InlineData(32 << 20, false, true, 2)]
-    public void The_events_are_those_of_one_query(int planBytes, bool skipsPuts, bool skipsDeletes, int scansMax)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void The_events_are_those_of_one_query(bool skipsPuts, bool skipsDeletes)
     {
-        using var view = new CountingView(_engine.OpenView());
+        using var view = _engine.OpenView();
         var watcher = Watch(skipsPuts, skipsDeletes);
-        var reader = new HistoryReader(new ReadableEngine(_engine), planBytes);
+        var reader = new HistoryReader(new ReadableEngine(_engine), 32 << 20);
         List<KeyEvent> events = [];
         while (watcher.Next <= view.Revision)
         {
@@ -47,31 +46,13 @@ public sealed class HistoryReaderTests : IDisposable
             events.AddRange(batch.Events);
         }
 
-        Assert.InRange(view.Scans, 1, scansMax);
-        Assert.Null(watcher.Plan);
+        using var byKey = new CountingView(_engine.OpenView());
         var query = new HistoryQuery(Key(100), new byte[1], 1) { SkipsPuts = skipsPuts, SkipsDeletes = skipsDeletes };
-        Assert.Equal(query.Execute(view)!.Events.Select(Show), events.Select(Show));
+        Assert.Equal(query.Execute(byKey)!.Events.Select(Show), events.Select(Show));
     }
 
     [Fact]
-    public void Plans_share_their_memory_and_give_it_back()
-    {
-        using var view = _engine.OpenView();
-        var reader = new HistoryReader(new ReadableEngine(_engine), 2 * HistoryPlan.BytesMin);
-        var (first, second) = (Watch(), Watch());
-        Read(reader, first, view);
-        Read(reader, second, view);
-        Assert.InRange(first.Plan!.Bytes, 1, HistoryPlan.BytesMin);
-        Assert.Null(second.Plan);
-
-        reader.Release(first);
-        Read(reader, second, view);
-
-        Assert.NotNull(second.Plan);
-    }
-
-    [Fact]
-    public void A_plan_does_not_hide_a_compaction()
+    public void A_compaction_between_two_batches_is_reported()
     {
         var (reader, watcher) = (new HistoryReader(new ReadableEngine(_engine), 32 << 20), Watch());
         using (var before = _engine.OpenView())
@@ -83,16 +64,15 @@ public sealed class HistoryReaderTests : IDisposable
 
         using var view = _engine.OpenView();
         Assert.Null(reader.Read(watcher, view));
-        Assert.Null(watcher.Plan);
     }
 
     [Theory]
     [InlineData(32 << 20, 1)]
     [InlineData(0, 20)]
-    public void Watchers_that_resume_on_one_range_share_a_scan_if_its_result_fits(int planBytes, int scans)
+    public void Watchers_that_resume_on_one_range_share_a_scan_if_its_result_fits(int cacheBytes, int scans)
     {
         using var view = new CountingView(_engine.OpenView());
-        var reader = new HistoryReader(new ReadableEngine(_engine), planBytes);
+        var reader = new HistoryReader(new ReadableEngine(_engine), cacheBytes);
         for (var from = view.Revision - 20; from < view.Revision; from++)
         {
             var watcher = Watch();
@@ -163,6 +143,7 @@ public sealed class HistoryReaderTests : IDisposable
         _machine.Publish();
     }
 
+    /// <summary>It has no index by revision.</summary>
     private sealed class CountingView(IEngineView view) : IEngineView
     {
         public int Scans { get; private set; }

@@ -25,7 +25,7 @@ internal sealed class TestDirectory : IDisposable
     {
         var rows = new List<string>();
         var database = new Database(Path, Options);
-        using (var cursor = database.OpenCursor(database.NewestReads))
+        using (var cursor = database.Iterate(Keys.Generation(1), Keys.Generation(uint.MaxValue)))
         {
             for (var isAtKey = cursor.Seek(Keys.Generation(1)); isAtKey; isAtKey = cursor.MoveNext())
             {

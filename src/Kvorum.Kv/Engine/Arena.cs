@@ -53,8 +53,11 @@ internal enum RowMarks : byte
     /// <summary>Dropped: its bytes wait for their chunk.</summary>
     Dropped = 1,
 
-    /// <summary>Stands in the queue of rows that supersede something.</summary>
+    /// <summary>Stands in the <see cref="ChangeQueue"/>.</summary>
     Queued = 2,
+
+    /// <summary>A queued row that is a tombstone, or replaces older rows.</summary>
+    Superseding = 4,
 }
 
 /// <summary>

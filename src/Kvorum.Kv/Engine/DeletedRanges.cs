@@ -1,112 +1,87 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Lets scans skip long runs of deleted keys, such as those that a lock or a queue leaves until the next compaction.
-/// The writer records the runs that its own scans pass, and any thread uses them.
+/// A cache of key ranges that hold only deleted keys, such as those that a lock or a queue leaves. Scans on any thread
+/// add the long runs that they pass, and later scans jump over them. The writer splits a range when it creates a key.
 /// </summary>
-internal sealed class DeletedRanges(KeyTree tree, Arena rows)
+internal sealed class DeletedRanges
 {
-    /// <summary>Beyond this, all ranges are forgotten.</summary>
-    public const int BytesMax = 256 * 1024;
+    private const int LogBytes = 256 * 1024;
+    private const int AttemptsMax = 4;
 
-    /// <summary>A run is recorded if passing it took so many steps.</summary>
-    private const int StepsMin = 128;
+    private volatile DeletedRangeSet _known = new([], Latest: 0);
 
-    private const int StepsPerLookup = 16;
+    /// <summary>The latest creations, which a running scan may not have seen. Kept from the first run on.</summary>
+    private volatile KeyLog? _log;
 
-    /// <summary>Sorted and disjoint. A change replaces the array before its revision is published.</summary>
-    private volatile Range[] _ranges = [];
+    private volatile bool _isLogWanted;
+    private long _lastCreation;
 
-    public int Bytes { get; private set; }
+    /// <summary>True of the revisions that are published now. Later ones may have keys in its ranges.</summary>
+    public DeletedRangeSet Known => _known;
 
-    /// <summary>Moves past the cursor's key, which a scan does not return, and the deleted keys after it.</summary>
-    /// <param name="revision">A published revision. A key that changed later ends the run.</param>
-    /// <param name="steps">Grows by the number of keys that were examined.</param>
-    /// <returns>False at the end of the tree.</returns>
-    public bool Skip(ref KeyTree.Cursor cursor, scoped in KeyRange scan, long revision, bool isWriter, ref long steps)
+    /// <summary>Notes a new key before its revision is published. Writer only.</summary>
+    public void OnCreated(ReadOnlySpan<byte> key, long revision)
     {
-        var (first, last, since, count, hasKey) = (cursor.Row, cursor.Row, 0L, 0, true);
-        while (hasKey && rows.Head(cursor.Row) is { Kind: RowKind.Tombstone, Main: var deletedAt }
-            && deletedAt <= revision && !scan.EndsBefore(rows.Key(cursor.Row)))
+        if (_isLogWanted && _log?.TryAppend(key, revision, isCreated: true) is not true)
         {
-            (last, since) = (cursor.Row, Math.Max(since, deletedAt));
-            if (++count % StepsPerLookup == 0 && Find(rows.Key(last), revision) is { } known)
+            var next = new KeyLog(_lastCreation, LogBytes);
+            _log = next.TryAppend(key, revision, isCreated: true) ? next : null;
+        }
+
+        // The exchange is a fence: either a concurrent Add sees this creation, or its announcement is replaced here.
+        Interlocked.Exchange(ref _lastCreation, Math.Max(_lastCreation, revision));
+        for (var known = _known; !TryReplace(known, known.Without(key));)
+        {
+            known = _known;
+        }
+    }
+
+    /// <summary>Adds a run, unless it is unknown which keys were created since the scan's state.</summary>
+    /// <param name="seenRevision">The scan saw every key that was created up to this revision.</param>
+    public void Add(DeletedRange run, long seenRevision)
+    {
+        _isLogWanted = true;
+        if (_known.Covers(run))
+        {
+            return;
+        }
+
+        var (log, offset) = (_log, 0);
+        for (var next = 0; log?.TryRead(ref next, out _, out var revision, out _) is true && revision <= seenRevision;)
+        {
+            offset = next;
+        }
+
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            var known = _known;
+            var (announced, added) = (known with { IsAdding = true }, known.With(run));
+            if (!TryReplace(known, announced))
             {
-                cursor = new KeyTree.Cursor(tree, known.End);
+                continue;
             }
 
-            hasKey = cursor.MoveNext();
-        }
+            if (Volatile.Read(ref _lastCreation) > seenRevision)
+            {
+                if (log is null || log != _log || log.After > seenRevision)
+                {
+                    return;
+                }
 
-        if (isWriter && count >= StepsMin)
-        {
-            Add(rows.Key(first), rows.Key(last), since);
-        }
+                for (var next = offset; log.TryRead(ref next, out var key, out var revision, out _);)
+                {
+                    added = revision > seenRevision && run.Contains(key) ? added.Without(key) : added;
+                }
+            }
 
-        steps += Math.Max(count, 1);
-        return count > 0 ? hasKey : cursor.MoveNext();
-    }
-
-    /// <summary>The key before which a backward scan goes on after this one.</summary>
-    public ReadOnlySpan<byte> SkipBackward(ReadOnlySpan<byte> key, long revision) =>
-        Find(key, revision) is { } known ? known.Start : key;
-
-    /// <summary>Splits the range that a new key falls into. Writer only.</summary>
-    public void OnCreated(ReadOnlySpan<byte> key)
-    {
-        if (Search(_ranges, key) is >= 0 and var index)
-        {
-            Range[] parts = [_ranges[index] with { End = [.. key] }, _ranges[index] with { Start = [.. key, 0] }];
-            Replace(index, index + 1, Array.FindAll(parts, HasKeys));
+            if (TryReplace(announced, added))
+            {
+                return;
+            }
         }
     }
 
-    /// <returns>The index of the range with the key, or else the complement of the next range's index.</returns>
-    private static int Search(Range[] ranges, ReadOnlySpan<byte> key)
-    {
-        var (low, high) = (0, ranges.Length);
-        while (low < high)
-        {
-            var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(ranges[middle].End) < 0 ? (low, middle) : (middle + 1, high);
-        }
-
-        return low < ranges.Length && key.SequenceCompareTo(ranges[low].Start) >= 0 ? low : ~low;
-    }
-
-    private Range? Find(ReadOnlySpan<byte> key, long revision) =>
-        _ranges is var ranges && Search(ranges, key) is >= 0 and var index && ranges[index].Since <= revision
-            ? ranges[index]
-            : null;
-
-    /// <summary>Merges a run with the ranges that it overlaps, which include those that were skipped.</summary>
-    private void Add(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last, long since)
-    {
-        var (head, tail) = (Search(_ranges, first), Search(_ranges, last));
-        var (from, to) = (head >= 0 ? head : ~head, tail >= 0 ? tail + 1 : ~tail);
-        var merged = new Range(
-            head >= 0 ? _ranges[head].Start : [.. first],
-            tail >= 0 ? _ranges[tail].End : [.. last, 0],
-            _ranges[from..to].Select(static range => range.Since).Append(since).Max());
-        Replace(from, to, [merged]);
-    }
-
-    private bool HasKeys(Range range)
-    {
-        var cursor = new KeyTree.Cursor(tree, range.Start);
-        return cursor.MoveNext() && rows.Key(cursor.Row).SequenceCompareTo(range.End) < 0;
-    }
-
-    private void Replace(int from, int to, Range[] added)
-    {
-        var bytes = Bytes + added.Sum(static range => range.Bytes) - _ranges[from..to].Sum(static range => range.Bytes);
-        _ranges = bytes > BytesMax ? [] : [.. _ranges.AsSpan(0, from), .. added, .. _ranges.AsSpan(to)];
-        Bytes = bytes > BytesMax ? 0 : bytes;
-    }
-
-    /// <summary>No key from the start up to the excluded end exists at this revision or a later one.</summary>
-    private sealed record Range(byte[] Start, byte[] End, long Since)
-    {
-        public int Bytes => 128 + Start.Length + End.Length;
-    }
+    private bool TryReplace(DeletedRangeSet expected, DeletedRangeSet next) => ReferenceEquals(expected, next)
+        || ReferenceEquals(Interlocked.CompareExchange(ref _known, next, expected), expected);
 }

@@ -239,6 +239,25 @@ public interface IEngineView : IDisposable
     /// <param name="fromRevision">At least the compacted revision, or rows are missing.</param>
     void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
+
+    /// <summary>As <see cref="ScanHistory"/>, but gives up once it has examined too many rows.</summary>
+    /// <param name="steps">The number of rows that it may examine. It falls by those that were.</param>
+    /// <returns>False if it gave up.</returns>
+    bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        ScanHistory(range, fromRevision, ref visitor);
+        return true;
+    }
+
+    /// <summary>Visits the rows of <see cref="ScanHistory"/> by rising revision.</summary>
+    /// <param name="skipsMax">It stops after so many changes of keys outside the range.</param>
+    /// <returns>
+    /// The last revision of which every row was visited. Null, with nothing visited, if the engine has no index of the
+    /// changes from <paramref name="fromRevision"/> on.
+    /// </returns>
+    long? ScanChanges<TVisitor>(in KeyRange range, long fromRevision, long skipsMax, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct => null;
 }
 
 /// <summary>Receives rows; their spans are valid during the call.</summary>
@@ -293,6 +312,8 @@ public readonly ref struct KeyRange
 
     /// <summary>Whether <paramref name="key"/>, which is at or after <see cref="Start"/>, is past the end.</summary>
     public bool EndsBefore(ReadOnlySpan<byte> key) => !IsUnbounded && key.SequenceCompareTo(End) >= 0;
+
+    public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Start) >= 0 && !EndsBefore(key);
 }
 
 /// <summary>Stored bytes of an engine are damaged.</summary>

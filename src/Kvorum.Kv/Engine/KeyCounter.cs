@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace Kvorum.Kv;
 
 /// <summary>
@@ -16,13 +14,14 @@ public sealed class KeyCounter(long revision)
     private const int SampleBytesMax = 256 << 10;
     private const int TotalBytesMax = 4 << 20;
     private const int SampleOverheadBytes = 32;
+    private const int LogBytes = 1 << 20;
 
     /// <summary>The most recently sampled first.</summary>
     private volatile Samples[] _ranges = [];
 
     private long _uses;
     private long _lastChange = revision;
-    private volatile ChangeLog? _log;
+    private volatile KeyLog? _log;
     private volatile bool _isLogWanted;
 
     /// <summary>Notes that a key is created or deleted, before that revision is published.</summary>
@@ -30,7 +29,7 @@ public sealed class KeyCounter(long revision)
     {
         if (_log?.TryAppend(key, revision, isCreated) is not true && (_isLogWanted || _log is not null))
         {
-            var next = _isLogWanted ? new ChangeLog(_lastChange) : null;
+            var next = _isLogWanted ? new KeyLog(_lastChange, LogBytes) : null;
             next?.TryAppend(key, revision, isCreated);
             (_log, _isLogWanted) = (next, false);
         }
@@ -88,6 +87,21 @@ public sealed class KeyCounter(long revision)
         return counter.Count;
     }
 
+    /// <summary>Creations minus deletions in a range, after one revision and up to another.</summary>
+    private static long Sum(KeyLog log, in KeyRange range, long from, long to)
+    {
+        var sum = 0L;
+        for (var offset = 0; log.TryRead(ref offset, out var key, out var revision, out var isCreated);)
+        {
+            if (revision > from && revision <= to && range.Contains(key))
+            {
+                sum += isCreated ? 1 : -1;
+            }
+        }
+
+        return sum;
+    }
+
     private void Use(Samples samples) => (_isLogWanted, samples.LastUse) = (true, Interlocked.Increment(ref _uses));
 
     /// <summary>Of two concurrent calls one may be lost, which costs only another count.</summary>
@@ -114,7 +128,7 @@ public sealed class KeyCounter(long revision)
         var earlier = Math.Min(from, to);
         return from == to || Volatile.Read(ref _lastChange) <= earlier ? 0
             : _log is { } log && log.After <= earlier
-            ? Math.Sign(to - from) * log.Sum(range, earlier, Math.Max(from, to))
+            ? Math.Sign(to - from) * Sum(log, range, earlier, Math.Max(from, to))
             : null;
     }
 
@@ -166,53 +180,6 @@ public sealed class KeyCounter(long revision)
                 Bytes -= Keys.Where((_, index) => index % 2 == 1).Sum(gone => gone.Length + SampleOverheadBytes);
                 (Keys, Stride) = ([.. Keys.Where((_, index) => index % 2 == 0)], 2 * Stride);
             }
-        }
-    }
-
-    /// <summary>All creations and deletions after a revision. One thread appends while others read.</summary>
-    private sealed class ChangeLog(long after)
-    {
-        /// <summary>The revision, negated for a deletion, and the key's length.</summary>
-        private const int HeaderBytes = sizeof(long) + sizeof(ushort);
-
-        private readonly byte[] _bytes = LargeArray.Allocate(1 << 20);
-        private volatile int _length;
-
-        public long After => after;
-
-        public bool TryAppend(ReadOnlySpan<byte> key, long revision, bool isCreated)
-        {
-            var free = _bytes.AsSpan(_length);
-            if (free.Length < HeaderBytes + key.Length)
-            {
-                return false;
-            }
-
-            BinaryPrimitives.WriteInt64LittleEndian(free, isCreated ? revision : -revision);
-            BinaryPrimitives.WriteUInt16LittleEndian(free[sizeof(long)..], (ushort)key.Length);
-            key.CopyTo(free[HeaderBytes..]);
-            _length += HeaderBytes + key.Length;
-            return true;
-        }
-
-        /// <summary>Creations minus deletions in a range, after one revision and up to another.</summary>
-        public long Sum(in KeyRange range, long from, long to)
-        {
-            var sum = 0L;
-            for (ReadOnlySpan<byte> rest = _bytes.AsSpan(0, _length); !rest.IsEmpty;)
-            {
-                var revision = BinaryPrimitives.ReadInt64LittleEndian(rest);
-                var key = rest.Slice(HeaderBytes, BinaryPrimitives.ReadUInt16LittleEndian(rest[sizeof(long)..]));
-                if (Math.Abs(revision) > from && Math.Abs(revision) <= to
-                    && key.SequenceCompareTo(range.Start) >= 0 && !range.EndsBefore(key))
-                {
-                    sum += Math.Sign(revision);
-                }
-
-                rest = rest[(HeaderBytes + key.Length)..];
-            }
-
-            return sum;
         }
     }
 

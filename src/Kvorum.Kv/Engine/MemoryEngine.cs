@@ -46,6 +46,9 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public int ListBytesPerDelta { get; internal init; } = IDeltaEngine.ListBytesPerDeltaDefault;
 
+    /// <inheritdoc cref="RowScanner.Steps"/>
+    internal long Steps => _store.Scanner.Steps;
+
     private Moment Newest => Volatile.Read(ref _newest);
 
     public static IEngine Create() => new MemoryEngine();
@@ -65,7 +68,7 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct =>
-        _store.Scan(range, _newest.Revision, isWriter: true, ref visitor);
+        _store.Scanner.Scan(range, _newest.Revision, viewRevision: null, ref visitor);
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {
@@ -100,7 +103,7 @@ public sealed class MemoryEngine : IDeltaEngine
         }
         else
         {
-            _store.EndLoading();
+            _store.EndLoading(_stagedCompacted);
             _held.Clear();
         }
 

@@ -33,7 +33,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     {
         var open = Check(atRevision);
         var store = open.Store;
-        var found = store.VersionAt(store.Tree.Find(key), atRevision);
+        var found = store.Scanner.VersionAt(store.Tree.Find(key), atRevision);
         if (found == 0 || store.Rows.Head(found).Kind == RowKind.Tombstone)
         {
             row = default;
@@ -48,7 +48,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Check(atRevision);
-        SkippedKeys += open.Store.Scan(range, atRevision, isWriter: false, ref visitor);
+        SkippedKeys += open.Store.Scanner.Scan(range, atRevision, open.Revision, ref visitor);
     }
 
     public long Count(in KeyRange range, long atRevision) =>
@@ -57,99 +57,102 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     public bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var store = Check(atRevision).Store;
-        var newest = store.Tree.FindBeforeEnd(range);
-        while (newest != 0 && store.Rows.Key(newest).SequenceCompareTo(range.Start) >= 0)
-        {
-            var row = store.VersionAt(newest, atRevision);
-            if (row != 0 && store.Rows.Head(row).Kind != RowKind.Tombstone && !visitor.Visit(store.Rows.RowAt(row)))
-            {
-                break;
-            }
-
-            var end = store.Deleted.SkipBackward(store.Rows.Key(newest), atRevision);
-            newest = store.Tree.FindBeforeEnd(KeyRange.Between(default, end));
-        }
-
+        var open = Check(atRevision);
+        open.Store.Scanner.ScanBackward(range, atRevision, open.Revision, ref visitor);
         return true;
     }
 
     public void ScanAll<TVisitor>(ref TVisitor visitor)
-        where TVisitor : IRowVisitor, allows ref struct
-    {
-        var open = Open;
-        var store = open.Store;
-        var versions = ArrayPool<ulong>.Shared.Rent(64);
-        try
-        {
-            var cursor = new KeyTree.Cursor(store.Tree, default, readsAhead: true);
-            while (cursor.MoveNext())
-            {
-                var count = Collect(open, cursor.Row, 0, ref versions);
-                for (var version = count - 1; version >= 0; version--)
-                {
-                    if (!visitor.Visit(store.Rows.RowAt(versions[version])))
-                    {
-                        return;
-                    }
-                }
-            }
-        }
-        finally
-        {
-            ArrayPool<ulong>.Shared.Return(versions);
-        }
-    }
+        where TVisitor : IRowVisitor, allows ref struct => ScanHistory(KeyRange.From(default), 0, ref visitor);
 
     public void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
+        var steps = long.MaxValue;
+        TryScanHistory(range, fromRevision, ref steps, ref visitor);
+    }
+
+    public bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
         var open = Open;
-        var store = open.Store;
+        var (store, left) = (open.Store, steps);
         var versions = ArrayPool<ulong>.Shared.Rent(64);
         try
         {
             var cursor = new KeyTree.Cursor(store.Tree, range.Start, readsAhead: true);
-            while (cursor.MoveNext())
+            while (cursor.MoveNext() && !range.EndsBefore(store.Rows.Key(cursor.Row)))
             {
-                var newest = cursor.Row;
-                if (range.EndsBefore(store.Rows.Key(newest)))
+                var count = Collect(open, cursor.Row, fromRevision, left, ref versions);
+                if ((left -= Math.Max(count, 1)) <= 0)
                 {
-                    return;
+                    return false;
                 }
 
-                if (store.Rows.Head(newest).Main < fromRevision)
+                while (--count >= 0)
                 {
-                    continue;
-                }
-
-                for (var version = Collect(open, newest, fromRevision, ref versions) - 1; version >= 0; version--)
-                {
-                    if (!visitor.Visit(store.Rows.RowAt(versions[version])))
+                    if (!visitor.Visit(store.Rows.RowAt(versions[count])))
                     {
-                        return;
+                        return true;
                     }
                 }
             }
+
+            return true;
         }
         finally
         {
             ArrayPool<ulong>.Shared.Return(versions);
+            store.Scanner.Steps += steps - left;
+            steps = left;
         }
     }
 
+    public long? ScanChanges<TVisitor>(in KeyRange range, long fromRevision, long skipsMax, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var open = Open;
+        var (store, completeTo) = (open.Store, open.Revision);
+        var first = store.Changes.Find(new Revision(Math.Max(fromRevision, open.Compacted), 0));
+        var position = first;
+        for (var end = store.Changes.End; position < end; position++)
+        {
+            var row = store.Changes[position];
+            var main = store.Rows.Head(row).Main;
+            if (main > open.Revision || (range.Contains(store.Rows.Key(row))
+                ? IsVisible(open, row) && !visitor.Visit(store.Rows.RowAt(row))
+                : --skipsMax < 0))
+            {
+                completeTo = Math.Min(main - 1, completeTo);
+                break;
+            }
+        }
+
+        store.Scanner.Steps += position - first;
+        return completeTo;
+    }
+
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.Leave();
+
+    /// <summary>Of the compacted revision, only the last change of each key is left.</summary>
+    private static bool IsVisible(Moment open, ulong row)
+    {
+        var store = open.Store;
+        return store.Rows.Head(row).Main > open.Compacted
+            || store.Rows.Head(store.Scanner.VersionAt(store.Tree.Find(store.Rows.Key(row)), open.Compacted)).Sub
+            == store.Rows.Head(row).Sub;
+    }
 
     /// <summary>
     /// The visible versions of a key, newest first. What the compacted revision has dropped is left out even where its
     /// memory is still there: how far the background work has come must not show.
     /// </summary>
-    private static int Collect(Moment open, ulong newest, long fromRevision, ref ulong[] versions)
+    private static int Collect(Moment open, ulong newest, long fromRevision, long countMax, ref ulong[] versions)
     {
         var store = open.Store;
         var count = 0;
-        var row = store.VersionAt(newest, open.Revision);
-        while (row != 0 && store.Rows.Head(row).Main >= fromRevision)
+        var row = store.Scanner.VersionAt(newest, open.Revision);
+        while (row != 0 && store.Rows.Head(row).Main >= fromRevision && count < countMax)
         {
             ref var head = ref store.Rows.Head(row);
             var isLast = head.Main <= open.Compacted;

@@ -13,12 +13,12 @@ internal sealed class RowStore
     private const int MovedPerSliceMax = 512;
 
     /// <summary>The most queued rows that a search for a compaction looks at.</summary>
-    private const int SearchedRowsMax = 65_536;
+    private const int SearchedRowsMax = 262_144;
 
-    private readonly SupersededQueue _superseded;
+    private readonly DeletedRanges _deleted = new();
 
-    /// <summary>So many of the first rows in the queue have nothing behind them any more, but stay there.</summary>
-    private int _trimmed;
+    /// <summary>The queued rows before this position have nothing behind them any more, but stay there.</summary>
+    private long _trimmed;
 
     private (long Main, int Sub) _last;
     private bool _isLoading;
@@ -30,15 +30,17 @@ internal sealed class RowStore
     {
         Rows = new Arena();
         Tree = new KeyTree(Rows);
-        Deleted = new DeletedRanges(Tree, Rows);
-        _superseded = new SupersededQueue(Rows);
+        Changes = new ChangeQueue(Rows);
+        Scanner = new RowScanner(Tree, Rows, Changes, _deleted);
     }
 
     public Arena Rows { get; }
 
     public KeyTree Tree { get; }
 
-    public DeletedRanges Deleted { get; }
+    public ChangeQueue Changes { get; }
+
+    public RowScanner Scanner { get; }
 
     public KeyCounter Counter { get; } = new(0);
 
@@ -47,13 +49,11 @@ internal sealed class RowStore
 
     public bool HasHadDeltas { get; private set; }
 
-    public long BytesHeld => Rows.BytesHeld + _superseded.BytesHeld;
+    public long BytesHeld => Rows.BytesHeld + Changes.BytesHeld;
 
-    public long DataBytes => Rows.DataBytes + QueuedBytes;
+    public long DataBytes => Rows.DataBytes + QueuedBytesFrom(Changes.Start);
 
-    public long HistoryBytes => _obsoleteBytes + QueuedBytes;
-
-    private long QueuedBytes => (long)_superseded.Count * SupersededQueue.EntryBytes;
+    public long HistoryBytes => _obsoleteBytes + QueuedBytesFrom(Math.Max(_trimmed, Changes.Start));
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
@@ -84,51 +84,13 @@ internal sealed class RowStore
     }
 
     /// <summary>After the last loaded row, before a view may see the store.</summary>
-    public void EndLoading()
+    public void EndLoading(long compacted)
     {
         if (_isLoading)
         {
             _isLoading = false;
-            _superseded.Order();
+            Changes.Order(compacted);
         }
-    }
-
-    /// <summary>The newest version of a key at a main revision, dropped ones excluded; 0 for none.</summary>
-    public ulong VersionAt(ulong newest, long revision)
-    {
-        var row = newest;
-        while (row != 0)
-        {
-            ref var head = ref Rows.Head(row);
-            if (head.Main <= revision)
-            {
-                return row;
-            }
-
-            row = Volatile.Read(ref head.Older);
-        }
-
-        return 0;
-    }
-
-    /// <summary>Visits the live rows of a range as of a published revision.</summary>
-    /// <param name="isWriter">The rows staged since that revision count too.</param>
-    /// <returns>How many other keys it had to examine.</returns>
-    public long Scan<TVisitor>(in KeyRange range, long revision, bool isWriter, ref TVisitor visitor)
-        where TVisitor : IRowVisitor, allows ref struct
-    {
-        var skipped = 0L;
-        var cursor = new KeyTree.Cursor(Tree, range.Start);
-        var hasKey = cursor.MoveNext();
-        while (hasKey && !range.EndsBefore(Rows.Key(cursor.Row)))
-        {
-            var row = isWriter ? cursor.Row : VersionAt(cursor.Row, revision);
-            hasKey = row != 0 && Rows.Head(row).Kind != RowKind.Tombstone
-                ? visitor.Visit(Rows.RowAt(row)) && cursor.MoveNext()
-                : Deleted.Skip(ref cursor, range, revision, isWriter, ref skipped);
-        }
-
-        return skipped;
     }
 
     /// <summary>
@@ -139,27 +101,29 @@ internal sealed class RowStore
     public bool CompactSlice(long revision, long epoch)
     {
         Tree.Epoch = epoch;
-        for (var done = 0; done < CompactedPerSliceMax && HasWork(revision); done++)
+        for (var done = 0; done < CompactedPerSliceMax && HasWork(revision); done++, Scanner.Steps++)
         {
-            if (_superseded.MainAt(0) < revision)
+            if (MainAt(Changes.Start) < revision)
             {
-                var row = _superseded.RemoveFirst();
-                _trimmed = Math.Max(0, _trimmed - 1);
-                DropOlder(row, epoch);
+                var row = Changes.RemoveFirst();
+                var isSuperseding = IsSuperseding(row);
                 Rows.Head(row).Marks = RowMarks.None;
-                DropTombstone(row, epoch);
+                if (isSuperseding)
+                {
+                    DropOlder(row, epoch);
+                    DropTombstone(row, epoch);
+                }
             }
             else
             {
                 // What was written earlier in the same revision is in the queue itself, and goes with it.
-                var row = _superseded.RowAt(_trimmed);
+                _trimmed = Math.Max(_trimmed, Changes.Start);
+                var row = Changes[_trimmed++];
                 var older = Rows.Head(row).Older;
-                if (older != 0 && Rows.Head(older).Main < revision)
+                if (IsSuperseding(row) && older != 0 && Rows.Head(older).Main < revision)
                 {
                     DropOlder(row, epoch);
                 }
-
-                _trimmed++;
             }
         }
 
@@ -169,11 +133,12 @@ internal sealed class RowStore
     /// <summary>The revision after the last one whose history must go to free so many bytes; 0 for none.</summary>
     public long FindCompaction(long bytes)
     {
-        var revision = 0L;
-        for (var place = 0; place < Math.Min(_superseded.Count, SearchedRowsMax) && bytes > 0; place++)
+        var (revision, end) = (0L, Math.Min(Changes.End, Changes.Start + SearchedRowsMax));
+        for (var position = Changes.Start; position < end && bytes > 0; position++)
         {
-            bytes -= BytesObsoletedBy(_superseded.RowAt(place)) + SupersededQueue.EntryBytes;
-            revision = _superseded.MainAt(place) + 1;
+            var row = Changes[position];
+            bytes -= ChangeQueue.EntryBytes + (IsSuperseding(row) ? BytesObsoletedBy(row) : 0);
+            revision = Rows.Head(row).Main + 1;
         }
 
         return revision;
@@ -205,8 +170,13 @@ internal sealed class RowStore
 
     /// <summary>Rows before the revision, or some at it behind which nothing was dropped yet.</summary>
     private bool HasWork(long revision) =>
-        (_superseded.Count > 0 && _superseded.MainAt(0) < revision)
-        || (_superseded.Count > _trimmed && _superseded.MainAt(_trimmed) <= revision);
+        MainAt(Changes.Start) < revision || MainAt(Math.Max(_trimmed, Changes.Start)) <= revision;
+
+    private long QueuedBytesFrom(long position) => Math.Max(0, Changes.End - position) * ChangeQueue.EntryBytes;
+
+    private long MainAt(long position) => position < Changes.End ? Rows.Head(Changes[position]).Main : long.MaxValue;
+
+    private bool IsSuperseding(ulong row) => (Rows.Head(row).Marks & RowMarks.Superseding) != 0;
 
     /// <summary>Adds a version of a key and returns the one before it.</summary>
     private ulong Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
@@ -225,7 +195,7 @@ internal sealed class RowStore
         head.ValueLength = value.Length;
         head.KeyLength = (ushort)key.Length;
         head.Kind = header.IsTombstone ? RowKind.Tombstone : isDelta ? RowKind.Delta : RowKind.Value;
-        head.Marks = RowMarks.None;
+        head.Marks = RowMarks.Queued;
         var body = Rows.Body(row);
         key.CopyTo(body);
         value.CopyTo(body[key.Length..]);
@@ -253,27 +223,27 @@ internal sealed class RowStore
 
         if (!wasLive)
         {
-            Deleted.OnCreated(key);
+            _deleted.OnCreated(key, header.Mod.Main);
         }
 
         if (isDelta)
         {
             HasHadDeltas = true;
 
-            // Not queued: it needs the older rows. The row that ends the chain drops them all.
+            // It needs the older rows. The row that ends the chain drops them all.
             Invariant.Holds(wasLive, "A delta follows a value.");
         }
         else if (newest != 0 || header.IsTombstone)
         {
-            head.Marks = RowMarks.Queued;
-            _superseded.Add(head.Main, row);
+            head.Marks |= RowMarks.Superseding;
             _obsoleteBytes += BytesObsoletedBy(row);
         }
 
+        Changes.Add(row);
         return newest;
     }
 
-    /// <summary>The value that a queued row superseded, with its deltas, and the row itself if a tombstone.</summary>
+    /// <summary>The value that a row superseded, with its deltas, and the row itself if a tombstone.</summary>
     private long BytesObsoletedBy(ulong row)
     {
         long bytes = Rows.Head(row).Kind == RowKind.Tombstone ? Rows.BytesOf(row) : 0;
@@ -356,8 +326,8 @@ internal sealed class RowStore
 
         if ((head.Marks & RowMarks.Queued) != 0)
         {
-            _superseded.Move(head, from, to);
-            head.Marks &= ~RowMarks.Queued;
+            Changes.Move(head, from, to);
+            head.Marks = RowMarks.None;
         }
 
         Rows.ReleaseRow(from, epoch);

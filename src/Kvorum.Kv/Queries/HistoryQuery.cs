@@ -24,6 +24,12 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     /// <summary>The most bytes of events read at once, 16 MiB; one revision is never cut, however large.</summary>
     public const int BytesMax = 16 << 20;
 
+    /// <summary>So many changes of other keys are skipped before the range is first tried by key.</summary>
+    private const int FirstSkipsMax = 1_024;
+
+    /// <summary>Examining a row by key costs about as much as skipping this many changes.</summary>
+    private const int SkipsPerStep = 16;
+
     public bool SkipsPuts { get; init; }
 
     public bool SkipsDeletes { get; init; }
@@ -48,36 +54,69 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return new HistoryResult([], view.Revision); // Rows need not be looked at to know that.
         }
 
-        var visitor = new Visitor(this, bytesMax);
-        ReadOnlySpan<byte> end = RangeEnd.IsEmpty ? [.. Key.Span, 0] : RangeEnd.Span;
+        // By revision it costs the changes of all keys, and by key the rows of the range. Which is less is unknown, so
+        // the two take turns with growing limits.
+        ReadOnlySpan<byte> afterKey = RangeEnd.IsEmpty ? [.. Key.Span, 0] : default;
+        var range = RangeEnd.IsEmpty ? KeyRange.Between(Key.Span, afterKey) : Ranges.Of(Key.Span, RangeEnd.Span);
+        var found = new HistoryResult([], Math.Max(FromRevision, 1) - 1);
+        for (long skips = FirstSkipsMax; ; skips *= 4)
+        {
+            var visitor = new Visitor(this, bytesMax, found.Events, isByRevision: true);
+            var completeTo = view.ScanChanges(range, found.CompleteTo + 1, skips, ref visitor);
+            found = completeTo is null ? found : visitor.ToResult(completeTo.Value);
+            if (visitor.IsFull || completeTo == view.Revision)
+            {
+                return found;
+            }
+
+            var steps = completeTo is null ? long.MaxValue : skips / SkipsPerStep;
+            if (ContinueByKey(view, range, found, bytesMax, steps) is { } whole)
+            {
+                return whole;
+            }
+        }
+    }
+
+    /// <returns>Null if it takes more steps.</returns>
+    private HistoryResult? ContinueByKey(
+        IEngineView view, in KeyRange range, HistoryResult found, int bytesMax, long steps)
+    {
+        var visitor = new Visitor(this, bytesMax, found.Events, isByRevision: false) { ResumeAt = [.. range.Start] };
         while (visitor.ResumeAt is { } start)
         {
             visitor.ResumeAt = null;
-            var range = RangeEnd.IsEmpty ? KeyRange.Between(start, end) : Ranges.Of(start, end);
-            view.ScanHistory(range, FromRevision, ref visitor);
+            var rest = range.IsUnbounded ? KeyRange.From(start) : KeyRange.Between(start, range.End);
+            if (!view.TryScanHistory(rest, found.CompleteTo + 1, ref steps, ref visitor))
+            {
+                return null;
+            }
         }
 
         return visitor.ToResult(view.Revision);
     }
 
     /// <summary>
-    /// Rows come by key, events leave by revision. When there are more than fit, the newest revisions are thrown out,
-    /// so that what is kept is complete from the start.
+    /// Rows may come by key, and events leave by revision. When there are more than fit, the newest revisions are
+    /// thrown out, so that what is kept is complete from the start.
     /// </summary>
-    private struct Visitor(HistoryQuery query, int bytesMax) : IRowVisitor
+    /// <param name="earlier">The events of the revisions before the scan's first.</param>
+    private struct Visitor(HistoryQuery query, int bytesMax, IReadOnlyList<KeyEvent> earlier, bool isByRevision)
+        : IRowVisitor
     {
         /// <summary>Passing this many versions costs about as much as starting a scan at the next key.</summary>
         private const int PassedVersionsMax = 64;
 
-        private readonly List<(KeyEvent Event, int Sub)> _events = [];
-        private long _bytes;
-        private long _cutAbove = 2L * bytesMax;
+        private readonly List<(KeyEvent Event, int Sub)> _events = [.. earlier.Select(static (one, sub) => (one, sub))];
+        private long _bytes = earlier.Sum(static one => (long)one.Bytes);
+        private long _cutAbove = isByRevision ? bytesMax : 2L * bytesMax;
         private long _cutFrom = long.MaxValue;
         private long _passedVersion;
         private int _passed;
 
         /// <summary>The key at which the next scan starts; null if none is needed.</summary>
-        public byte[]? ResumeAt { get; set; } = query.Key.ToArray();
+        public byte[]? ResumeAt { get; set; }
+
+        public readonly bool IsFull => _cutFrom != long.MaxValue;
 
         public bool Visit(in Row row)
         {
@@ -86,7 +125,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 _passed = row.Header.Version == _passedVersion + 1 ? _passed + 1 : 0;
                 _passedVersion = row.Header.Version;
                 ResumeAt = _passed < PassedVersionsMax ? null : [.. row.Key, 0];
-                return ResumeAt is null;
+                return ResumeAt is null && !isByRevision;
             }
 
             if (row.Header.IsTombstone ? query.SkipsDeletes : query.SkipsPuts)
@@ -105,18 +144,15 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return true;
         }
 
-        public HistoryResult ToResult(long viewRevision)
+        /// <param name="completeTo">The last revision of which the scan has visited every row.</param>
+        public HistoryResult ToResult(long completeTo)
         {
             Cut();
-            var events = new KeyEvent[_events.Count];
-            for (var i = 0; i < events.Length; i++)
+            return new HistoryResult(
+                [.. _events.Select(static one => one.Event).TakeWhile(one => one.Revision <= completeTo)],
+                Math.Min(completeTo, _cutFrom - 1))
             {
-                events[i] = _events[i].Event;
-            }
-
-            return new HistoryResult(events, _cutFrom == long.MaxValue ? viewRevision : _cutFrom - 1)
-            {
-                IsNextTooLarge = events.Length == 0 && _cutFrom != long.MaxValue,
+                IsNextTooLarge = _events.Count == 0 && IsFull,
             };
         }
 

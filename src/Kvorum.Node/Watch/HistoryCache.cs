@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The results of the latest history scans. A scan visits every key of its range, and after a failover many watchers
-/// of one range resume at once: they share a scan. Thread-safe.
+/// The results of the latest history scans. A scan may pass many changes of other keys, and after a failover many
+/// watchers of one range resume at once: they share a scan. Thread-safe.
 /// </summary>
 internal sealed class HistoryCache(long bytesMax)
 {

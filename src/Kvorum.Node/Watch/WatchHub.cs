@@ -63,7 +63,7 @@ internal sealed class WatchHub
         _recent = new EventRing(recentEventsMax, bytesMax);
         _engine = engine;
         _readable = readable;
-        _history = new HistoryReader(readable, bytesMax);
+        _history = new HistoryReader(readable, bytesMax / 4);
     }
 
     /// <summary>Events that wait for one watcher before it has to look for them itself.</summary>
@@ -240,7 +240,6 @@ internal sealed class WatchHub
             }
 
             watcher.IsClosed = true;
-            _history.Release(watcher);
             DropQueue(watcher);
             if (watcher.IsSynced)
             {
@@ -362,7 +361,6 @@ internal sealed class WatchHub
     /// </summary>
     private WatchProgress TakeRecent(Watcher watcher, List<KeyEvent> events)
     {
-        _history.Release(watcher);
         var bytes = 0;
         if (_recent.Offer(watcher.Next, watcher.Options.Key.Span, watcher.Options.RangeEnd.Span, Accept) is { } next)
         {

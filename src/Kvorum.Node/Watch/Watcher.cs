@@ -50,8 +50,6 @@ public sealed class Watcher : IDisposable
 
     internal Queue<KeyEvent>? Queued { get; set; }
 
-    internal HistoryPlan? Plan { get; set; }
-
     internal bool IsReady { get; private set; }
 
     /// <summary>
@@ -95,7 +93,7 @@ public sealed class Watcher : IDisposable
 public readonly record struct WatchProgress(long Revision, bool IsCurrent, long CompactedRevision)
 {
     /// <summary>
-    /// The watcher was so far behind that its whole range was scanned (<see cref="WatchOptions.HistoryBytesMax"/>).
+    /// The watcher was so far behind that it read from the store (<see cref="WatchOptions.HistoryBytesMax"/>).
     /// </summary>
     public bool IsFromStore { get; init; }
 }

@@ -15,6 +15,9 @@ internal enum Table : byte
     /// <summary>Revision from which on a row of the history is needed no more → which row: for compaction.</summary>
     Superseded = 3,
 
+    /// <summary>A revision → the <see cref="ChangeBlock"/> that ends there.</summary>
+    Changes = 4,
+
     /// <summary>The first of the tables for records; one each.</summary>
     Records = 16,
 
@@ -122,21 +125,48 @@ internal static class Keys
         return escaped.Length - escaped.Count((byte)0);
     }
 
-    /// <summary>Takes a history key apart.</summary>
-    /// <param name="buffer">Receives the row's key; at least as long as <paramref name="stored"/>.</param>
-    /// <returns>Length of the row's key.</returns>
-    public static int ReadHistory(ReadOnlySpan<byte> stored, Span<byte> buffer, out Revision revision)
+    /// <summary>Takes the row's key out of a history key.</summary>
+    /// <param name="buffer">Receives it; at least as long as <see cref="HistoryKeyLength"/>.</param>
+    /// <returns>Its length.</returns>
+    public static int ReadHistory(ReadOnlySpan<byte> stored, Span<byte> buffer)
     {
-        revision = ReadRevision(stored[^RevisionBytes..]);
         var escaped = stored[PrefixBytes..^(RevisionBytes + 2)];
         var length = 0;
-        for (var place = 0; place < escaped.Length; place++)
+        while (escaped.IndexOf((byte)0) is >= 0 and var zero)
         {
-            buffer[length++] = escaped[place];
-            place += escaped[place] == 0 ? 1 : 0;
+            escaped[..(zero + 1)].CopyTo(buffer[length..]);
+            length += zero + 1;
+            escaped = escaped[(zero + 2)..];
         }
 
-        return length;
+        escaped.CopyTo(buffer[length..]);
+        return length + escaped.Length;
+    }
+
+    public static byte[] KeyOfHistory(ReadOnlySpan<byte> stored)
+    {
+        var key = new byte[HistoryKeyLength(stored)];
+        ReadHistory(stored, key);
+        return key;
+    }
+
+    public static Revision RevisionOfHistory(ReadOnlySpan<byte> stored) => ReadRevision(stored[^RevisionBytes..]);
+
+    /// <summary>The stored keys of a range in one table, up to an excluded end that is not before the start.</summary>
+    public static (byte[] Start, byte[] End) Bounds(uint generation, Table table, in KeyRange range)
+    {
+        var start = Bound(generation, table, range.Start);
+        return (start, range.IsUnbounded ? Plain(generation, table + 1, [])
+            : range.EndsBefore(range.Start) ? start
+            : Bound(generation, table, range.End));
+    }
+
+    public static byte[] Change(uint generation, Revision last)
+    {
+        var stored = new byte[PrefixBytes + RevisionBytes];
+        WritePrefix(stored, generation, Table.Changes);
+        WriteRevision(stored.AsSpan(PrefixBytes), last);
+        return stored;
     }
 
     public static byte[] Superseded(uint generation, Revision since, Obsolete kind)
@@ -148,12 +178,19 @@ internal static class Keys
         return stored;
     }
 
-    public static long SupersededMain(ReadOnlySpan<byte> stored) =>
-        BinaryPrimitives.ReadInt64BigEndian(stored[PrefixBytes..]);
+    /// <summary>The revision in a key of the work list or of the changes.</summary>
+    public static Revision RevisionOf(ReadOnlySpan<byte> stored) => ReadRevision(stored[PrefixBytes..]);
 
-    public static bool IsIn(ReadOnlySpan<byte> stored, uint generation, Table table) =>
-        stored.Length >= PrefixBytes && stored[4] == (byte)table
-        && BinaryPrimitives.ReadUInt32BigEndian(stored) == generation;
+    public static Table TableOf(ReadOnlySpan<byte> stored) => (Table)stored[PrefixBytes - 1];
+
+    private static byte[] Bound(uint generation, Table table, ReadOnlySpan<byte> key)
+    {
+        var stored = table is Table.History or Table.Values
+            ? HistoryStart(generation, key)
+            : Plain(generation, table, key);
+        WritePrefix(stored, generation, table);
+        return stored;
+    }
 
     private static void WritePrefix(Span<byte> stored, uint generation, Table table)
     {

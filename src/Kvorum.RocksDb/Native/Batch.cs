@@ -3,10 +3,21 @@ namespace Kvorum.RocksDb;
 /// <summary>Changes that are written together, without being read before.</summary>
 internal sealed unsafe class Batch : IDisposable
 {
+    /// <summary>A batch keeps its memory when it is cleared, so a larger one is replaced.</summary>
+    private const long KeptBytesMax = 16 << 20;
+
     public nint Handle { get; private set; } = Native.rocksdb_writebatch_create();
 
-    /// <summary>Bytes of keys and values put since the last write.</summary>
-    public long Bytes { get; private set; }
+    /// <summary>Of its encoding, which ends with the value that was put last.</summary>
+    public long Length
+    {
+        get
+        {
+            nuint length;
+            Native.rocksdb_writebatch_data(Handle, &length);
+            return (long)length;
+        }
+    }
 
     public bool IsEmpty { get; private set; } = true;
 
@@ -17,7 +28,6 @@ internal sealed unsafe class Batch : IDisposable
             Native.rocksdb_writebatch_put(Handle, keyBytes, (nuint)key.Length, valueBytes, (nuint)value.Length);
         }
 
-        Bytes += key.Length + value.Length;
         IsEmpty = false;
     }
 
@@ -42,10 +52,22 @@ internal sealed unsafe class Batch : IDisposable
         IsEmpty = false;
     }
 
+    /// <summary>A part of its encoding, valid until the next change.</summary>
+    public ReadOnlySpan<byte> Slice(long offset, int length)
+    {
+        nuint all;
+        return new ReadOnlySpan<byte>(Native.rocksdb_writebatch_data(Handle, &all) + offset, length);
+    }
+
     public void Clear()
     {
+        if (Length > KeptBytesMax)
+        {
+            Dispose();
+            Handle = Native.rocksdb_writebatch_create();
+        }
+
         Native.rocksdb_writebatch_clear(Handle);
-        Bytes = 0;
         IsEmpty = true;
     }
 

@@ -68,20 +68,23 @@ internal sealed unsafe class Database
         batch.Clear();
     }
 
-    public void Write(Staging staging)
-    {
-        byte* error = null;
-        Native.rocksdb_write_writebatch_wi(Handle, _writeOptions, staging.Handle, &error);
-        Check(error);
-        staging.Clear();
-    }
-
     /// <summary>Everything written before the call is in synced files after it. Any thread.</summary>
     public void Flush()
     {
         byte* error = null;
         Native.rocksdb_flush(Handle, _flushOptions, &error);
         Check(error);
+    }
+
+    /// <summary>Flushes, and merges every file into the last level. Any thread.</summary>
+    public void MergeAll()
+    {
+        // Otherwise a file that overlaps no other would only be moved there, with its markers.
+        const byte rewritesOldFilesOfLastLevel = 3;
+        var options = Native.rocksdb_compactoptions_create();
+        Native.rocksdb_compactoptions_set_bottommost_level_compaction(options, rewritesOldFilesOfLastLevel);
+        Native.rocksdb_compact_range_opt(Handle, options, 0, 0, 0, 0);
+        Native.rocksdb_compactoptions_destroy(options);
     }
 
     /// <summary>Applies to the last level's files that are written from now on. Writes to the disk.</summary>
@@ -121,7 +124,8 @@ internal sealed unsafe class Database
         return isCopied;
     }
 
-    public Cursor OpenCursor(nint readOptions) => new(this, Native.rocksdb_create_iterator(Handle, readOptions));
+    /// <summary>Walks over everything written from a start to an excluded end.</summary>
+    public Iterator Iterate(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => new(this, snapshot: 0, start, end);
 
     /// <exception cref="EngineCorruptException">Stored bytes are damaged; the message names the file.</exception>
     /// <exception cref="IOException">Anything else: what is on disk is then unknown.</exception>
@@ -171,6 +175,14 @@ internal sealed unsafe class Database
         ulong value;
         return Native.rocksdb_property_int(Handle, name, &value) == 0 ? (long)value : 0;
     }
+
+    /// <summary>The sum of these properties over all files.</summary>
+    public long SumOfTables(params string[] names) => TextProperty("rocksdb.aggregated-table-properties")
+        .Split(';', StringSplitOptions.TrimEntries)
+        .Select(pair => pair.Split('='))
+        .Sum(pair => pair is [var name, var number] && names.Contains(name)
+            ? long.Parse(number, System.Globalization.CultureInfo.InvariantCulture)
+            : 0);
 
     public string TextProperty(string name)
     {

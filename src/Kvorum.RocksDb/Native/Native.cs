@@ -21,8 +21,20 @@ internal static unsafe partial class Native
     public static partial void rocksdb_flush(nint database, nint options, byte** error);
 
     [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_compact_range(
-        nint database, nint start, nuint startLength, nint limit, nuint limitLength);
+    public static partial void rocksdb_compact_range_opt(
+        nint database, nint options, nint start, nuint startLength, nint limit, nuint limitLength);
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial nint rocksdb_compactoptions_create();
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_compactoptions_destroy(nint options);
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_compactoptions_set_bottommost_level_compaction(nint options, byte kind);
+
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    public static partial void rocksdb_get_options_from_string(nint basis, string text, nint options, byte** error);
 
     [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
     public static partial void rocksdb_set_options(
@@ -65,6 +77,15 @@ internal static unsafe partial class Native
     public static partial void rocksdb_readoptions_set_readahead_size(nint options, nuint bytes);
 
     [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_readoptions_set_iterate_lower_bound(nint options, byte* key, nuint keyLength);
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_readoptions_set_iterate_upper_bound(nint options, byte* key, nuint keyLength);
+
+    [LibraryImport(RocksLibrary.Name)]
+    public static partial void rocksdb_readoptions_set_max_skippable_internal_keys(nint options, ulong count);
+
+    [LibraryImport(RocksLibrary.Name)]
     public static partial nint rocksdb_get_pinned(
         nint database, nint options, byte* key, nuint keyLength, byte** error);
 
@@ -98,7 +119,7 @@ internal static unsafe partial class Native
     [LibraryImport(RocksLibrary.Name), SuppressGCTransition]
     public static partial byte* rocksdb_iter_key(nint iterator, nuint* length);
 
-    [LibraryImport(RocksLibrary.Name)]
+    [LibraryImport(RocksLibrary.Name), SuppressGCTransition]
     public static partial byte* rocksdb_iter_value(nint iterator, nuint* length);
 
     [LibraryImport(RocksLibrary.Name)]
@@ -136,29 +157,6 @@ internal static unsafe partial class Native
     [LibraryImport(RocksLibrary.Name)]
     public static partial void rocksdb_write(nint database, nint options, nint batch, byte** error);
 
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial nint rocksdb_writebatch_wi_create(nuint reservedBytes, byte overwritesKeys);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_writebatch_wi_destroy(nint batch);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_writebatch_wi_clear(nint batch);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_writebatch_wi_put(
-        nint batch, byte* key, nuint keyLength, byte* value, nuint valueLength);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_writebatch_wi_delete(nint batch, byte* key, nuint keyLength);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial byte* rocksdb_writebatch_wi_get_from_batch_and_db(
-        nint batch, nint database, nint options, byte* key, nuint keyLength, nuint* valueLength, byte** error);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial nint rocksdb_writebatch_wi_create_iterator_with_base(nint batch, nint baseIterator);
-
-    [LibraryImport(RocksLibrary.Name)]
-    public static partial void rocksdb_write_writebatch_wi(nint database, nint options, nint batch, byte** error);
+    [LibraryImport(RocksLibrary.Name), SuppressGCTransition]
+    public static partial byte* rocksdb_writebatch_data(nint batch, nuint* length);
 }

@@ -71,6 +71,7 @@ internal sealed partial class NativeOptions
         }
 
         rocksdb_options_set_block_based_table_factory(Handle, _table);
+        TuneWriteBuffers();
     }
 
     public nint Handle { get; }
@@ -80,6 +81,24 @@ internal sealed partial class NativeOptions
         rocksdb_options_destroy(Handle);
         rocksdb_block_based_options_destroy(_table);
         rocksdb_cache_destroy(_cache);
+    }
+
+    /// <summary>
+    /// A filter saves searching the buffers for keys that are in files. And each table remembers where its last key was
+    /// inserted, because most of a batch's keys follow each other within their tables.
+    /// </summary>
+    /// <remarks>
+    /// Before RocksDB 9.2, such a hint corrupts a range delete (rocksdb#12558). Ours have keys shorter than the prefix.
+    /// </remarks>
+    private unsafe void TuneWriteBuffers()
+    {
+        byte* error = null;
+        Native.rocksdb_get_options_from_string(
+            Handle,
+            "memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true;"
+            + $"memtable_insert_with_hint_prefix_extractor=fixed:{Keys.PrefixBytes}",
+            Handle, &error);
+        Status.Check(error, "its options");
     }
 
     /// <summary>As for a store that is short of space. <see cref="Database.CompressLastLevel"/> changes it.</summary>

@@ -1,0 +1,104 @@
+namespace Kvorum.Kv;
+
+/// <summary>No key from the start up to the excluded end exists at a time or later.</summary>
+/// <param name="Since">That time, in the engine's own unit.</param>
+internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
+{
+    /// <summary>How often the run that a scan found was split to give this part.</summary>
+    public int Splits { get; init; }
+
+    public int Bytes => 128 + Start.Length + End.Length;
+
+    public bool IsEmpty => Start.AsSpan().SequenceCompareTo(End) >= 0;
+
+    public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Start) >= 0 && key.SequenceCompareTo(End) < 0;
+}
+
+/// <summary>An immutable state of <see cref="DeletedRanges"/>.</summary>
+/// <param name="Ranges">Sorted and disjoint.</param>
+/// <param name="Latest">No range is empty since a later time.</param>
+internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
+{
+    /// <summary>Beyond this, the ranges that were split most often are forgotten.</summary>
+    public const int BytesMax = 256 * 1024;
+
+    /// <summary>A scan is about to add a run, and must not if a key is created meanwhile.</summary>
+    public bool IsAdding { get; init; }
+
+    private long Bytes { get; init; }
+
+    /// <summary>The range with this key, if it was empty at that time.</summary>
+    public DeletedRange? Find(ReadOnlySpan<byte> key, long time) =>
+        Search(key) is >= 0 and var index && Ranges[index].Since <= time ? Ranges[index] : null;
+
+    /// <summary>The first range that ends after this key.</summary>
+    public DeletedRange? FindNext(ReadOnlySpan<byte> key) =>
+        Ranges.ElementAtOrDefault(Search(key) is var index && index >= 0 ? index : ~index);
+
+    /// <summary>The last range that starts before this key.</summary>
+    public DeletedRange? FindPrevious(ReadOnlySpan<byte> key) => Ranges.ElementAtOrDefault(
+        Search(key) is var index && index < 0 ? ~index - 1
+        : key.SequenceEqual(Ranges[index].Start) ? index - 1
+        : index);
+
+    public bool Covers(DeletedRange run) => run.IsEmpty
+        || (Find(run.Start, long.MaxValue) is { } known && run.End.AsSpan().SequenceCompareTo(known.End) <= 0);
+
+    /// <summary>Splits the range with this key.</summary>
+    public DeletedRangeSet Without(ReadOnlySpan<byte> key)
+    {
+        if (Search(key) is not (>= 0 and var index))
+        {
+            return IsAdding ? this with { IsAdding = false } : this;
+        }
+
+        var split = Ranges[index] with { Splits = Ranges[index].Splits + 1 };
+        DeletedRange[] parts = [split with { End = [.. key] }, split with { Start = [.. key, 0] }];
+        return Replace(index, index + 1, Array.FindAll(parts, static part => !part.IsEmpty), Latest);
+    }
+
+    /// <summary>Replaces the ranges that a run overlaps by their union with it.</summary>
+    public DeletedRangeSet With(DeletedRange run)
+    {
+        var (head, tail) = (Search(run.Start), Search(run.End));
+        var (from, to) = (head >= 0 ? head : ~head, tail >= 0 ? tail + 1 : ~tail);
+        var merged = new DeletedRange(
+            head >= 0 ? Ranges[head].Start : run.Start,
+            tail >= 0 ? Ranges[tail].End : run.End,
+            Ranges[from..to].Select(static range => range.Since).Append(run.Since).Max());
+        return Replace(from, to, [merged], Math.Max(Latest, run.Since));
+    }
+
+    /// <returns>The index of the range with the key, or else the complement of the next range's index.</returns>
+    private int Search(ReadOnlySpan<byte> key)
+    {
+        var (low, high) = (0, Ranges.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = key.SequenceCompareTo(Ranges[middle].End) < 0 ? (low, middle) : (middle + 1, high);
+        }
+
+        return low < Ranges.Length && key.SequenceCompareTo(Ranges[low].Start) >= 0 ? low : ~low;
+    }
+
+    private DeletedRangeSet Replace(int from, int to, DeletedRange[] added, long latest)
+    {
+        DeletedRange[] ranges = [.. Ranges.AsSpan(0, from), .. added, .. Ranges.AsSpan(to)];
+        var bytes = Bytes + BytesOf(added) - BytesOf(Ranges[from..to]);
+        if (bytes > BytesMax)
+        {
+            // Half of the bytes go at once, so that few changes pay for the sorting.
+            var sum = 0;
+            var kept = ranges.Index()
+                .OrderBy(static entry => entry.Item.Splits).ThenByDescending(static entry => entry.Item.Since)
+                .TakeWhile(entry => (sum += entry.Item.Bytes) <= BytesMax / 2);
+            ranges = [.. kept.OrderBy(static entry => entry.Index).Select(static entry => entry.Item)];
+            bytes = BytesOf(ranges);
+        }
+
+        return new DeletedRangeSet(ranges, latest) { Bytes = bytes };
+
+        static long BytesOf(DeletedRange[] some) => some.Sum(static range => range.Bytes);
+    }
+}

@@ -1,0 +1,48 @@
+using System.Buffers.Binary;
+
+namespace Kvorum.Kv;
+
+/// <summary>Keys that changed after a revision, in a fixed buffer. One thread appends while others read.</summary>
+internal sealed class KeyLog(long after, int bytesMax)
+{
+    /// <summary>The revision, negated for a deletion, and the key's length.</summary>
+    private const int HeaderBytes = sizeof(long) + sizeof(int);
+
+    private readonly byte[] _bytes = LargeArray.Allocate(bytesMax);
+    private volatile int _length;
+
+    public long After => after;
+
+    public bool TryAppend(ReadOnlySpan<byte> key, long revision, bool isCreated)
+    {
+        var free = _bytes.AsSpan(_length);
+        if (free.Length < HeaderBytes + key.Length)
+        {
+            return false;
+        }
+
+        BinaryPrimitives.WriteInt64LittleEndian(free, isCreated ? revision : -revision);
+        BinaryPrimitives.WriteInt32LittleEndian(free[sizeof(long)..], key.Length);
+        key.CopyTo(free[HeaderBytes..]);
+        _length += HeaderBytes + key.Length;
+        return true;
+    }
+
+    /// <summary>Reads the entry at an offset, and moves the offset past it. False at the end.</summary>
+    public bool TryRead(scoped ref int offset, out ReadOnlySpan<byte> key, out long revision, out bool isCreated)
+    {
+        if (offset >= _length)
+        {
+            key = default;
+            (revision, isCreated) = (0, false);
+            return false;
+        }
+
+        var entry = _bytes.AsSpan(offset);
+        var signed = BinaryPrimitives.ReadInt64LittleEndian(entry);
+        key = entry.Slice(HeaderBytes, BinaryPrimitives.ReadInt32LittleEndian(entry[sizeof(long)..]));
+        (revision, isCreated) = (Math.Abs(signed), signed > 0);
+        offset += HeaderBytes + key.Length;
+        return true;
+    }
+}

@@ -1,0 +1,108 @@
+namespace Kvorum.Kv;
+
+/// <summary>Reads the rows of a <see cref="RowStore"/> as of a revision, on any thread.</summary>
+internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, DeletedRanges deleted)
+{
+    /// <summary>A search of the deleted ranges, or of the queue of changes, costs about this many steps.</summary>
+    private const int StepsPerSearch = 16;
+
+    /// <summary>The rows that reads and compactions have examined. Tests read it; exact if one thread reads.</summary>
+    public long Steps { get; set; }
+
+    /// <summary>The newest version of a key at a main revision, dropped ones excluded; 0 for none.</summary>
+    public ulong VersionAt(ulong newest, long revision) =>
+        newest == 0 || rows.Head(newest).Main <= revision ? newest : OldVersionAt(newest, revision);
+
+    /// <summary>Visits the live rows of a range as of a published revision.</summary>
+    /// <param name="viewRevision">That of the view; null for the writer, for which staged rows count too.</param>
+    /// <returns>How many other keys it had to examine.</returns>
+    public long Scan<TVisitor>(in KeyRange range, long revision, long? viewRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var (visited, skipped) = (0L, 0L);
+        var cursor = new KeyTree.Cursor(tree, range.Start);
+        var hasKey = cursor.MoveNext();
+        for (; hasKey && !range.EndsBefore(rows.Key(cursor.Row)); visited++)
+        {
+            var row = viewRevision is null ? cursor.Row : VersionAt(cursor.Row, revision);
+            hasKey = IsLive(row)
+                ? visitor.Visit(rows.RowAt(row)) && cursor.MoveNext()
+                : Skip(ref cursor, range, revision, viewRevision ?? long.MaxValue, ref skipped);
+        }
+
+        Steps += visited + skipped;
+        return skipped;
+    }
+
+    public void ScanBackward<TVisitor>(in KeyRange range, long revision, long viewRevision, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        var (run, steps) = (new DeletedRun(deleted, revision, viewRevision, StepsPerSearch), 0L);
+        var newest = tree.FindBeforeEnd(range);
+        for (; newest != 0 && rows.Key(newest).SequenceCompareTo(range.Start) >= 0; steps++)
+        {
+            var end = rows.Key(newest);
+            if (IsDeletedAt(newest, revision))
+            {
+                end = run.Extend(end, rows.Head(newest).Main) is { } known ? known.Start : end;
+            }
+            else
+            {
+                run.End();
+                if (VersionAt(newest, revision) is var row && IsLive(row) && !visitor.Visit(rows.RowAt(row)))
+                {
+                    break;
+                }
+            }
+
+            newest = tree.FindBeforeEnd(KeyRange.Between(default, end));
+        }
+
+        run.End();
+        Steps += steps;
+    }
+
+    /// <summary>
+    /// Walks back from the newest version. For a key with many versions it also walks forward through the changes
+    /// after the revision: the key's first one supersedes the version that is sought.
+    /// </summary>
+    private ulong OldVersionAt(ulong newest, long revision)
+    {
+        var (row, steps, position) = (newest, 0, 0L);
+        while (row != 0 && rows.Head(row).Main > revision)
+        {
+            position = ++steps == StepsPerSearch ? changes.Find(new Revision(revision + 1, 0)) : position + 1;
+            var isFound = steps >= StepsPerSearch && rows.Key(changes[position]).SequenceEqual(rows.Key(newest));
+            row = Volatile.Read(ref rows.Head(isFound ? changes[position] : row).Older);
+        }
+
+        Steps += steps;
+        return row;
+    }
+
+    /// <summary>Moves past the cursor's key, which a scan does not return, and the deleted keys after it.</summary>
+    /// <param name="steps">Grows by the number of keys that were examined.</param>
+    /// <returns>False at the end of the tree.</returns>
+    private bool Skip(ref KeyTree.Cursor cursor, scoped in KeyRange scan, long revision, long seen, ref long steps)
+    {
+        var (run, hasKey) = (new DeletedRun(deleted, revision, seen, StepsPerSearch), true);
+        while (hasKey && IsDeletedAt(cursor.Row, revision) && !scan.EndsBefore(rows.Key(cursor.Row)))
+        {
+            if (run.Extend(rows.Key(cursor.Row), rows.Head(cursor.Row).Main) is { } known)
+            {
+                cursor = new KeyTree.Cursor(tree, known.End);
+            }
+
+            hasKey = cursor.MoveNext();
+        }
+
+        var passed = run.Steps;
+        run.End();
+        steps += Math.Max(passed, 1);
+        return passed > 0 ? hasKey : cursor.MoveNext();
+    }
+
+    private bool IsLive(ulong row) => row != 0 && rows.Head(row).Kind != RowKind.Tombstone;
+
+    private bool IsDeletedAt(ulong newest, long revision) => !IsLive(newest) && rows.Head(newest).Main <= revision;
+}

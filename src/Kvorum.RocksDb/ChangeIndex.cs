@@ -1,0 +1,114 @@
+using System.Buffers;
+using Kvorum.Kv;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// Writes the index of one generation's changes by revision, in which a watch finds what it has missed. Each publish
+/// adds a block. The index is derived from the rows, and is rebuilt if they were loaded or written without it.
+/// </summary>
+internal sealed class ChangeIndex(Database database, uint generation)
+{
+    private const int BlockBytes = 4 << 10;
+
+    /// <summary>The rows that one slice of the rebuild reads.</summary>
+    private const int IndexedRowsMax = 4_096;
+
+    private const int IndexedBytesMax = 1 << 20;
+    private const int DroppedBlocksMax = 1_024;
+
+    private readonly ArrayBufferWriter<byte> _staged = new();
+
+    /// <summary>The row at which the rebuild continues.</summary>
+    private (byte[] Key, Revision Revision) _next = ([], default);
+
+    /// <summary>No block stands before this one.</summary>
+    private Revision _first;
+
+    /// <summary>The index has all changes from this revision on; 0 if it is complete.</summary>
+    public long From { get; private set; } = long.MaxValue;
+
+    /// <summary>Present once the index was rebuilt. It sorts before the blocks.</summary>
+    private byte[] CompleteKey => Keys.Plain(generation, Table.Changes, []);
+
+    /// <summary>Starts with the rows that were found or loaded, whose last publish had this revision.</summary>
+    public void Open(long revision, Batch batch)
+    {
+        // An earlier release leaves the index alone, so it then lacks the last revision.
+        var wasComplete = database.Get(database.NewestReads, CompleteKey) is not null;
+        var hasLast = database.Get(database.NewestReads, Keys.Change(generation, EndOf(revision))) is not null;
+        From = wasComplete && hasLast ? 0 : revision + 1;
+        if (wasComplete && !hasLast)
+        {
+            batch.Delete(CompleteKey);
+        }
+    }
+
+    public void Add(Batch batch, ReadOnlySpan<byte> key, Revision revision, bool isDelete)
+    {
+        ChangeBlock.Append(_staged, key, revision, isDelete);
+        if (_staged.WrittenCount >= BlockBytes)
+        {
+            EndBlock(batch, revision);
+        }
+    }
+
+    /// <summary>Called for every publish that raises the revision.</summary>
+    public void Publish(Batch batch, long revision) => EndBlock(batch, EndOf(revision));
+
+    /// <summary>Indexes some of the rows before <see cref="From"/>, each in a block of its own.</summary>
+    public void RebuildSlice(Moment moment, Batch batch)
+    {
+        var block = new ArrayBufferWriter<byte>();
+        using var walk = new RowWalk(moment, KeyRange.From(_next.Key), firstRevision: _next.Revision);
+        while (moment.State.Compacted < From && walk.MoveNext())
+        {
+            var (revision, isDelete) = (walk.Header.Mod, walk.Header.IsTombstone);
+            if (walk.Steps > IndexedRowsMax || batch.Length > IndexedBytesMax)
+            {
+                _next = (walk.Key.ToArray(), revision);
+                return;
+            }
+
+            if (revision.Main >= moment.State.Compacted && revision.Main < From)
+            {
+                ChangeBlock.Append(block, walk.Key, revision, isDelete);
+                batch.Put(Keys.Change(generation, revision), block.WrittenSpan);
+                block.ResetWrittenCount();
+            }
+        }
+
+        batch.Put(CompleteKey, []);
+        batch.Put(Keys.Change(generation, EndOf(From - 1)), []);
+        (From, _first) = (0, default);
+    }
+
+    /// <summary>Deletes some of the blocks that end before the compacted revision.</summary>
+    /// <returns>Whether more may be left.</returns>
+    public bool DropSlice(long compacted, Batch batch)
+    {
+        if (_first.Main >= compacted)
+        {
+            return false;
+        }
+
+        var (start, end) = (Keys.Change(generation, _first), Keys.Change(generation, new Revision(compacted, 0)));
+        using var blocks = database.Iterate(start, end);
+        var isAtKey = blocks.Seek(start);
+        for (var count = 0; isAtKey && count < DroppedBlocksMax; count++, isAtKey = blocks.MoveNext())
+        {
+            batch.Delete(blocks.Key);
+        }
+
+        _first = Keys.RevisionOf(isAtKey ? blocks.Key : end);
+        return isAtKey;
+    }
+
+    private static Revision EndOf(long revision) => new(revision, int.MaxValue);
+
+    private void EndBlock(Batch batch, Revision last)
+    {
+        batch.Put(Keys.Change(generation, last), _staged.WrittenSpan);
+        _staged.ResetWrittenCount();
+    }
+}

@@ -1,0 +1,111 @@
+using Kvorum.Kv;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// Walks over stored keys from a start to an excluded end, and jumps over long runs of deletion markers. When a move of
+/// RocksDB's iterator gives up, the cursor passes only the gaps between the known runs, and remembers the whole run.
+/// </summary>
+internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWalk = false) : IForwardCursor
+{
+    /// <summary>Passing so many markers and old versions costs about as much as the seeks of a jump.</summary>
+    private const int SkipsMax = 128;
+
+    /// <summary>A walk passes all markers, because each seek would waste what it has read ahead.</summary>
+    private readonly Iterator _iterator = moment.Iterate(start, end, isWalk ? null : SkipsMax, isWalk);
+
+    /// <summary>A copy of the key, from which a move that gave up goes on.</summary>
+    private byte[] _key = [];
+
+    private int _keyLength;
+
+    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
+
+    public ReadOnlySpan<byte> Value => _iterator.Value;
+
+    private DeletedRanges Markers => moment.Caches.MarkersOf(Keys.TableOf(start));
+
+    private DeletedRangeSet Known => moment.KnownMarkers(Keys.TableOf(start));
+
+    public bool SeekFirst() => Seek(start);
+
+    public bool SeekLast() => SeekBefore(end);
+
+    public bool Seek(ReadOnlySpan<byte> key) =>
+        _iterator.Seek(Known.Find(key, moment.Number)?.End ?? key) ? CopyKey()
+        : _iterator.HasGivenUp && MoveTo(FirstFrom([.. key]));
+
+    /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
+    public bool SeekBefore(ReadOnlySpan<byte> key) =>
+        _iterator.SeekBefore(key) ? CopyKey() : _iterator.HasGivenUp && MoveTo(LastBefore([.. key]));
+
+    public bool MoveNext() => _iterator.MoveNext() ? CopyKey() : _iterator.HasGivenUp && MoveTo(FirstFrom([.. Key, 0]));
+
+    public bool MovePrevious() =>
+        _iterator.MovePrevious() ? CopyKey() : _iterator.HasGivenUp && MoveTo(LastBefore([.. Key]));
+
+    public void Dispose() => _iterator.Dispose();
+
+    private static bool IsBefore(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right) < 0;
+
+    private byte[]? FirstFrom(byte[] from)
+    {
+        byte[]? found = null;
+        for (var at = from; found is null && IsBefore(at, end);)
+        {
+            var known = Known.FindNext(at);
+            var gapEnd = known is not null && IsBefore(known.Start, end) ? known.Start : end;
+            if (IsBefore(at, gapEnd))
+            {
+                using var gap = moment.Iterate(at, gapEnd);
+                found = gap.Seek(at) ? gap.Key.ToArray() : null;
+            }
+
+            at = known?.End ?? end;
+        }
+
+        Markers.Add(new DeletedRange(from, found ?? end, moment.Number), moment.State.Revision);
+        return found;
+    }
+
+    private byte[]? LastBefore(byte[] before)
+    {
+        byte[]? found = null;
+        for (var at = before; found is null && IsBefore(start, at);)
+        {
+            var known = Known.FindPrevious(at);
+            var gapStart = known is not null && IsBefore(start, known.End) ? known.End : start;
+            if (IsBefore(gapStart, at))
+            {
+                using var gap = moment.Iterate(gapStart, at);
+                found = gap.SeekBefore(at) ? gap.Key.ToArray() : null;
+            }
+
+            at = known?.Start ?? start;
+        }
+
+        var run = new DeletedRange(found is null ? start : [.. found, 0], before, moment.Number);
+        Markers.Add(run, moment.State.Revision);
+        return found;
+    }
+
+    private bool MoveTo(byte[]? key)
+    {
+        if (key is null)
+        {
+            return false;
+        }
+
+        Raft.Invariant.Holds(_iterator.Seek(key), "A seek to a key of the same snapshot passes no marker.");
+        return CopyKey();
+    }
+
+    private bool CopyKey()
+    {
+        var key = _iterator.Key;
+        _key = _key.Length < key.Length ? new byte[2 * key.Length] : _key;
+        key.CopyTo(_key);
+        _keyLength = key.Length;
+        return true;
+    }
+}

@@ -1,0 +1,95 @@
+using System.Buffers.Binary;
+using Kvorum.Kv;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>Reads a moment as of an earlier revision, from its newest rows and its history.</summary>
+internal readonly struct PastReader(Moment moment, long revision)
+{
+    /// <summary>The key's last row in the history at or before the revision, if the key existed then.</summary>
+    public bool TryGetOld(ReadOnlySpan<byte> key, out Row row)
+    {
+        using var history = OpenHistory(key);
+
+        // Tombstones count as superseded below every revision.
+        var exists = history.SeekLast() && BinaryPrimitives.ReadInt64LittleEndian(history.Value) > revision;
+        row = exists ? moment.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[8..])) : default;
+        return exists;
+    }
+
+    /// <summary>The history of one key up to the revision.</summary>
+    public Cursor OpenHistory(ReadOnlySpan<byte> key) => new(
+        moment, Keys.HistoryStart(moment.State.Generation, key),
+        Keys.History(moment.State.Generation, key, new Revision(revision, int.MaxValue)));
+
+    public void Scan<TVisitor>(in KeyRange range, RowReader reader, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        using var walk = new RowWalk(moment, range);
+        var run = NewRun();
+        while (walk.MoveNext(revision, revision))
+        {
+            var isWritten = walk.Header.Mod.Main <= revision;
+            if (isWritten && (walk.Header.IsTombstone || walk.Since <= revision))
+            {
+                if (run.Extend(walk.Key, walk.Header.Mod.Main) is { } known)
+                {
+                    walk.SkipTo(known.End);
+                }
+
+                continue;
+            }
+
+            run.End();
+            if (isWritten && !visitor.Visit(walk.Read(reader)))
+            {
+                return;
+            }
+        }
+
+        run.End();
+    }
+
+    /// <summary>A key that was deleted after the revision is in the history only.</summary>
+    public void ScanBackward<TVisitor>(in KeyRange range, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct
+    {
+        using var newest = moment.OpenCursor(Table.Newest, range);
+        using var history = moment.OpenCursor(Table.History, range);
+        var run = NewRun();
+        var hasNewest = newest.SeekLast();
+        var old = history.SeekLast() ? Keys.KeyOfHistory(history.Key) : null;
+        while (hasNewest || old is not null)
+        {
+            var order = !hasNewest ? -1 : old is null ? 1 : newest.Key[Keys.PrefixBytes..].SequenceCompareTo(old);
+            var key = order >= 0 ? newest.Key[Keys.PrefixBytes..] : old;
+            var last = order >= 0 ? Rows.Header(newest.Value).Mod : Keys.RevisionOfHistory(history.Key);
+            if (order < 0 && last.Main <= revision)
+            {
+                key = run.Extend(key, last.Main) is { } known ? known.Start : key;
+            }
+            else
+            {
+                run.End();
+                if (last.Main <= revision
+                    ? !visitor.Visit(moment.Reader.Read(key, newest.Value))
+                    : TryGetOld(key, out var row) && !visitor.Visit(row))
+                {
+                    return;
+                }
+            }
+
+            if (order <= 0)
+            {
+                var isAtKey = history.SeekBefore(Keys.HistoryStart(moment.State.Generation, key));
+                old = isAtKey ? Keys.KeyOfHistory(history.Key) : null;
+            }
+
+            hasNewest = order >= 0 ? newest.MovePrevious() : hasNewest;
+        }
+
+        run.End();
+    }
+
+    private DeletedRun NewRun() => new(moment.Caches.DeletedKeys, revision, moment.State.Revision, stepsPerSearch: 4);
+}

@@ -1,0 +1,272 @@
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// Changes that only the writer sees until they are written together: a plain batch, and an index of those changes that
+/// the writer may read again. RocksDB's indexed batch would index all of them, and more than double a delete's cost.
+/// </summary>
+internal sealed class Staging(Database database) : IDisposable
+{
+    /// <summary>The first rows of a scan are kept for a delete that follows it, up to these limits.</summary>
+    private const int ScannedRowsMax = 1_024;
+
+    private const int ScannedBytesMax = 2 << 20;
+
+    /// <summary>If so many scanned rows follow a deleted one, it starts a range instead of getting an entry.</summary>
+    private const int RangeRowsMin = 64;
+
+    /// <summary>They are searched one by one, so further deletes get entries.</summary>
+    private const int RangesMax = 4_096;
+
+    private const int LaterPutsMax = 256;
+
+    private readonly SortedSet<Entry> _entries = new(
+        Comparer<Entry>.Create(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key)));
+
+    private readonly Queue<(byte[] Key, byte[] Value)> _scanned = new();
+    private readonly List<(byte[] Key, byte[] Value)> _later = [];
+
+    /// <summary>All written rows from the first key to the last are deleted. Entries take precedence.</summary>
+    private readonly List<(byte[] First, byte[] Last)> _deleted = [];
+
+    private int _scannedBytes;
+
+    /// <summary>The cursor whose rows are still added to <see cref="_scanned"/>, which must have no gap.</summary>
+    private MergedCursor? _keeper;
+
+    /// <summary>The scanned row that <see cref="Get"/> returned last, until it is deleted.</summary>
+    private byte[]? _taken;
+
+    /// <summary>The last range ends with the scanned row before that one.</summary>
+    private bool _isRangeOpen;
+
+    /// <summary>What is put here directly is not found before it is written.</summary>
+    public Batch Batch { get; } = new();
+
+    /// <param name="isNew">The key has no value now.</param>
+    public void Put(byte[] key, ReadOnlySpan<byte> value, bool isNew = false)
+    {
+        Batch.Put(key, value);
+        var entry = EntryOf(key, isNew);
+        (entry.Offset, entry.Length) = (Batch.Length - value.Length, value.Length);
+    }
+
+    /// <summary>
+    /// For a key that is put once and not read. RocksDB inserts adjacent keys faster if they follow each other.
+    /// </summary>
+    public void PutLater(byte[] key, byte[] value)
+    {
+        _later.Add((key, value));
+        if (_later.Count == LaterPutsMax)
+        {
+            PutDeferred();
+        }
+    }
+
+    public void Delete(byte[] key)
+    {
+        Batch.Delete(key);
+        if (key == _taken && (_isRangeOpen || (_scanned.Count >= RangeRowsMin && _deleted.Count < RangesMax)))
+        {
+            if (!_isRangeOpen)
+            {
+                _deleted.Add((key, key));
+            }
+
+            (_deleted[^1], _taken, _isRangeOpen) = ((_deleted[^1].First, key), null, true);
+            return;
+        }
+
+        var entry = EntryOf(key, isNew: false);
+        entry.Length = null;
+        if (entry.IsNew)
+        {
+            _entries.Remove(entry); // So that the scans of a batch do not pass each former holder of a lock.
+        }
+    }
+
+    /// <summary>A copy of what stands under a key, staged or written; null when nothing does.</summary>
+    public byte[]? Get(byte[] key)
+    {
+        if (_entries.TryGetValue(new Entry(key), out var entry))
+        {
+            return entry.Length is null ? null : LargeArray.Copy(ValueOf(entry));
+        }
+
+        if (_scanned.TryPeek(out var next) && next.Key.AsSpan().SequenceEqual(key))
+        {
+            (_taken, _isRangeOpen) = (key, _isRangeOpen && _taken is null);
+            return _scanned.Dequeue().Value;
+        }
+
+        return EndOfDeleted(_deleted, key) is null ? database.Get(database.NewestReads, key) : null;
+    }
+
+    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
+    public bool TryCopy(byte[] key, Span<byte> destination) => _entries.TryGetValue(new Entry(key), out var entry)
+        ? entry.Length == destination.Length && ValueOf(entry).TryCopyTo(destination)
+        : database.TryCopy(database.NewestReads, key, destination);
+
+    /// <summary>Walks over what is staged and what is written, up to an end; nothing may be staged meanwhile.</summary>
+    /// <param name="written">Disposed with the result. It has the same end.</param>
+    /// <param name="keepsRows"><see cref="Get"/> may ask for the rows in the same order.</param>
+    public IForwardCursor Merge(IForwardCursor written, byte[] end, bool keepsRows = false)
+    {
+        var cursor = new MergedCursor(this, written, end);
+        if (keepsRows)
+        {
+            ForgetScanned();
+            _keeper = cursor;
+        }
+
+        return cursor;
+    }
+
+    public void Write()
+    {
+        PutDeferred();
+        database.Write(Batch);
+        Clear();
+    }
+
+    public void Clear()
+    {
+        Batch.Clear();
+        _entries.Clear();
+        _deleted.Clear();
+        _later.Clear();
+        ForgetScanned();
+    }
+
+    public void Dispose() => Batch.Dispose();
+
+    /// <returns>The last key of the range that contains this one; null if none does.</returns>
+    private static byte[]? EndOfDeleted(List<(byte[] First, byte[] Last)> ranges, ReadOnlySpan<byte> key)
+    {
+        foreach (var (first, last) in ranges)
+        {
+            if (key.SequenceCompareTo(first) >= 0 && key.SequenceCompareTo(last) <= 0)
+            {
+                return last;
+            }
+        }
+
+        return null;
+    }
+
+    private void PutDeferred()
+    {
+        _later.ForEach(put => Batch.Put(put.Key, put.Value));
+        _later.Clear();
+    }
+
+    private Entry EntryOf(byte[] key, bool isNew)
+    {
+        (_taken, _isRangeOpen) = (null, false);
+        var added = new Entry(key) { IsNew = isNew };
+        return !_entries.Add(added) && _entries.TryGetValue(added, out var existing) ? existing : added;
+    }
+
+    private ReadOnlySpan<byte> ValueOf(Entry entry) => Batch.Slice(entry.Offset, entry.Length ?? 0);
+
+    private void Keep(IForwardCursor row)
+    {
+        _scanned.Enqueue((row.Key.ToArray(), LargeArray.Copy(row.Value)));
+        _scannedBytes += row.Key.Length + row.Value.Length;
+        _keeper = _scanned.Count < ScannedRowsMax && _scannedBytes < ScannedBytesMax ? _keeper : null;
+    }
+
+    private void ForgetScanned()
+    {
+        _scanned.Clear();
+        (_scannedBytes, _keeper, _taken, _isRangeOpen) = (0, null, null, false);
+    }
+
+    private sealed class Entry(byte[] key)
+    {
+        public byte[] Key => key;
+
+        /// <summary>The database does not have the key.</summary>
+        public bool IsNew { get; init; }
+
+        /// <summary>Of the value in the batch.</summary>
+        public long Offset { get; set; }
+
+        /// <summary>Null for a deleted key.</summary>
+        public int? Length { get; set; }
+    }
+
+    private sealed class MergedCursor(Staging staging, IForwardCursor written, byte[] end) : IForwardCursor
+    {
+        private SortedSet<Entry>.Enumerator _staged;
+        private List<(byte[] First, byte[] Last)> _deleted = [];
+        private bool _hasStaged;
+        private bool _hasWritten;
+
+        /// <summary>The staged key compared with the written one, which is current only if lower.</summary>
+        private int _order;
+
+        public ReadOnlySpan<byte> Key => _order <= 0 ? _staged.Current.Key : written.Key;
+
+        public ReadOnlySpan<byte> Value => _order <= 0 ? staging.ValueOf(_staged.Current) : written.Value;
+
+        public bool Seek(ReadOnlySpan<byte> key)
+        {
+            if (key.SequenceCompareTo(end) >= 0)
+            {
+                return false;
+            }
+
+            var start = key.ToArray();
+            _staged = staging._entries.GetViewBetween(new Entry(start), new Entry(end)).GetEnumerator();
+            _deleted = staging._deleted.FindAll(range => range.Last.AsSpan().SequenceCompareTo(start) >= 0);
+            (_hasStaged, _hasWritten) = (MoveStaged(), SkipDeleted(written.Seek(key)));
+            return Settle();
+        }
+
+        public bool MoveNext()
+        {
+            Advance();
+            return Settle();
+        }
+
+        public void Dispose() => written.Dispose();
+
+        private bool MoveStaged() => _staged.MoveNext() && !_staged.Current.Key.AsSpan().SequenceEqual(end);
+
+        private bool SkipDeleted(bool isAtKey)
+        {
+            while (isAtKey && EndOfDeleted(_deleted, written.Key) is { } last)
+            {
+                isAtKey = written.Seek([.. last, 0]);
+            }
+
+            return isAtKey;
+        }
+
+        private void Advance()
+        {
+            _hasStaged = _order <= 0 ? MoveStaged() : _hasStaged;
+            _hasWritten = _order >= 0 ? SkipDeleted(written.MoveNext()) : _hasWritten;
+        }
+
+        private bool Settle()
+        {
+            for (; _hasStaged || _hasWritten; Advance())
+            {
+                _order = !_hasStaged ? 1 : !_hasWritten ? -1
+                    : _staged.Current.Key.AsSpan().SequenceCompareTo(written.Key);
+                if (_order > 0 && staging._keeper == this)
+                {
+                    staging.Keep(written);
+                }
+
+                if (_order > 0 || _staged.Current.Length is not null)
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
+    }
+}

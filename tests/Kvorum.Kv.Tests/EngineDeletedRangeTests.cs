@@ -1,0 +1,162 @@
+using System.Text;
+using Kvorum.Raft;
+
+namespace Kvorum.Kv.Tests;
+
+/// <summary>Scans skip runs of deleted keys, and never a key that exists. An engine's tests derive from this.</summary>
+public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
+{
+    private readonly SortedSet<int> _live = [];
+    private int _writes;
+
+    public static TheoryData<int, int> Seeds =>
+        new MatrixTheoryData<int, int>(Enumerable.Range(1, TestSupport.Campaign.Size(sample: 2, full: 4)), [0, 40]);
+
+    protected IEngine Engine => engine;
+
+    protected virtual int ModelSteps => 300;
+
+    protected int KeyBytes { get; set; }
+
+    public virtual void Dispose()
+    {
+        engine.Dispose();
+        GC.SuppressFinalize(this);
+    }
+
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public void Scans_equal_a_model_at_every_revision(int seed, int keyBytes)
+    {
+        const int Keys = 2_000;
+        var random = new Random(seed);
+        var history = new Dictionary<long, int[]> { [1] = [] };
+        var old = engine.OpenView();
+        KeyBytes = keyBytes;
+        for (var step = 0; step < ModelSteps; step++)
+        {
+            for (var change = 0; change < 3; change++)
+            {
+                var (first, count) = (random.Next(Keys), random.Next(3) == 0 ? random.Next(700) : 1);
+                _ = random.Next(2) == 0 ? ScanNewest(first, first + count) : null; // As a range delete begins.
+                Set(first, count, exists: random.Next(count == 1 ? 1 : 4) == 0);
+                var probed = first + random.Next(count + 1);
+                Assert.Equal(_live.Contains(probed), engine.TryGetNewest(KeyOf(probed), out _));
+                var (from, to) = (random.Next(Keys), Keys + random.Next(-500, 800));
+                Assert.Equal(_live.Where(key => key >= from && key < to), ScanNewest(from, to));
+            }
+
+            Check(old);
+            engine.Compact(step % (ModelSteps / 3) == 9 ? engine.Revision - random.Next(9) : 0);
+            Publish();
+            history[engine.Revision] = [.. _live];
+            engine.DoMaintenance();
+            using var view = engine.OpenView();
+            Check(view);
+            if (random.Next(10) == 0)
+            {
+                old.Dispose();
+                old = engine.OpenView();
+            }
+        }
+
+        old.Dispose();
+
+        void Check(IEngineView view)
+        {
+            var revision = Math.Max(Math.Max(1, view.CompactedRevision), view.Revision - random.Next(6));
+            var (from, to) = (random.Next(Keys), Keys + random.Next(800));
+            var (forward, backward) = (new Collector([]), new Collector([]));
+            view.Scan(KeyRange.Between(KeyOf(from), KeyOf(to)), revision, ref forward);
+            view.TryScanBackward(KeyRange.Between(KeyOf(from), KeyOf(to)), revision, ref backward);
+            Assert.Equal(history[revision].Where(key => key >= from && key < to), forward.Keys);
+            Assert.Equal(forward.Keys.OrderDescending(), backward.Keys);
+        }
+    }
+
+    [Fact]
+    public void The_writer_sees_its_own_changes_within_and_around_a_range_that_it_deleted()
+    {
+        Set(0, 1_000, exists: true);
+        Publish();
+        Set(300, 1, exists: true);
+        Assert.Equal(900, ScanNewest(100, 1_000).Count);
+        Set(100, 400, exists: false);
+        Assert.True(engine.TryGetNewest(KeyOf(500), out _)); // It is read and stays.
+        Set(501, 400, exists: false);
+        Set(200, 2, exists: true);
+        Set(201, 1, exists: false);
+
+        Assert.Equal(_live, ScanNewest(0, 1_000));
+        Assert.Equal(_live, Enumerable.Range(0, 1_000).Where(key => engine.TryGetNewest(KeyOf(key), out _)));
+        Publish();
+        Assert.Equal(_live, ScanNewest(0, 1_000));
+    }
+
+    [Fact]
+    public async Task A_concurrent_reader_finds_the_one_key_of_each_revision()
+    {
+        Set(0, 1_000, exists: true);
+        Set(0, 1_000, exists: false);
+        Move();
+        var writer = Task.Run(
+            () => Enumerable.Range(0, 10_000).ToList().ForEach(_ => Move()), TestContext.Current.CancellationToken);
+        do
+        {
+            using var view = engine.OpenView();
+            var rows = new Collector([]);
+            view.Scan(KeyRange.From([]), view.Revision, ref rows);
+            Assert.Equal([KeyAt(view.Revision)], rows.Keys);
+        }
+        while (!writer.IsCompleted);
+
+        await writer;
+
+        static int KeyAt(long revision) => (int)(revision * 397 % 1_000);
+
+        void Move()
+        {
+            Set(KeyAt(engine.Revision), 1, exists: false);
+            Set(KeyAt(engine.Revision + 1), 1, exists: true);
+            Assert.Single(ScanNewest(0, 1_000));
+            Publish();
+        }
+    }
+
+    protected byte[] KeyOf(int key) => Encoding.ASCII.GetBytes($"{key:D7}".PadRight(KeyBytes));
+
+    protected void Set(int first, int count, bool exists)
+    {
+        foreach (var key in Enumerable.Range(first, count))
+        {
+            var revision = new Revision(engine.Revision + 1, _writes++);
+            if (exists)
+            {
+                _live.Add(key);
+                engine.Put(KeyOf(key), [], new RowHeader(revision, revision.Main, 1, 0, IsTombstone: false));
+            }
+            else if (_live.Remove(key))
+            {
+                engine.Delete(KeyOf(key), revision);
+            }
+        }
+    }
+
+    protected void Publish() => engine.Publish(new LogIndex((ulong)engine.Revision), engine.Revision + 1);
+
+    protected List<int> ScanNewest(int from, int to)
+    {
+        var rows = new Collector([]);
+        engine.ScanNewest(KeyRange.Between(KeyOf(from), KeyOf(to)), ref rows);
+        return rows.Keys;
+    }
+
+    protected readonly record struct Collector(List<int> Keys) : IRowVisitor
+    {
+        public bool Visit(in Row row)
+        {
+            Keys.Add(int.Parse(row.Key[..7], null));
+            return true;
+        }
+    }
+}
