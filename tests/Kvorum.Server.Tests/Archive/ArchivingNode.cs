@@ -72,9 +72,12 @@ internal sealed class ArchivingNode : IArchiveStore
 
     public void Step()
     {
-        Shipper.Step(Cancel);
-        _backups.Step(Cancel);
-        _watch.Step(Cancel);
+        // A step that waits on the test's clock would otherwise hang the whole run.
+        using var guard = CancellationTokenSource.CreateLinkedTokenSource(Cancel);
+        guard.CancelAfter(4 * Wait.Usual);
+        Shipper.Step(guard.Token);
+        _backups.Step(guard.Token);
+        _watch.Step(guard.Token);
     }
 
     public async Task PutAsync()

@@ -23,7 +23,11 @@ public sealed class SharedArchiveTests : IAsyncDisposable
         }
 
         var production = await _rig.StartAsync(_rig.Production);
-        await production.PutAsync(); // It is then ahead of its copy.
+        for (var put = 0; put < 10; put++)
+        {
+            await production.PutAsync(); // It stays ahead of its copy, which also logs its move to another address.
+        }
+
         if (kind == "restored copy")
         {
             EtcdImport.Run(ArchiveRig.OptionsOf(_rig.Staging), await _rig.BackUpAsync(production));

@@ -32,6 +32,7 @@ public sealed class MovedMemberTests
         var nodes = await StartAndStopAsync(cluster, 2);
         var first = (await cluster.StartAsync(Moved(cluster, elsewhere, nodes[0]))).Node;
         await AssertMovedAsync(elsewhere, [nodes[0]]);
+        await DialledAsync(cluster, nodes[0]);
         await cluster.LeadAsync(first);
 
         await cluster.StartAsync(Moved(cluster, elsewhere, nodes[1]));
@@ -127,6 +128,16 @@ public sealed class MovedMemberTests
 
         return nodes;
     }
+
+    /// <summary>
+    /// Waits until a dialled connection has replaced a reverse one to the node. That loses the frames in flight, such
+    /// as those of a leadership transfer.
+    /// </summary>
+    private static Task DialledAsync(TestCluster cluster, int node) => Wait.UntilAsync(
+        $"a dialled connection to n{node}", Wait.Usual,
+        () => cluster.Logs.Messages.Reverse()
+            .TakeWhile(line => !line.Contains($"Sending to peer n{node} ", StringComparison.Ordinal))
+            .Any(line => line.Contains($"Peer n{node} is connected", StringComparison.Ordinal)));
 
     private static Task<string[]> AssertMovedAsync(TestCluster to, int[] nodes) => Task.WhenAll(nodes.Select(asked =>
         to.GetUntilAsync(asked, "/v1/members", members => nodes
