@@ -16,7 +16,8 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
     private volatile Action? _beforePut;
     private KvorumServer? _server;
 
-    public ArchivedNode() => Client = new KvorumClient($"http://127.0.0.1:{_port}");
+    public ArchivedNode() => Client = new KvorumClient(
+        new KvorumClientOptions { Endpoints = [new Uri($"http://127.0.0.1:{_port}")], Timeout = Wait.Usual });
 
     public static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
