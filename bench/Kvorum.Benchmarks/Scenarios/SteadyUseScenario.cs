@@ -5,8 +5,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Benchmarks;
 
 /// <summary>
-/// <c>steady-use [periods] [stores] [seconds per period]</c>: whether the costs of three nodes level off under a fixed
-/// load, with a compaction in each period. Exits with 1 if a call failed.
+/// <c>steady-use [periods] [stores] [seconds per period] [speed]</c>: whether the costs of three nodes level off under
+/// a fixed load, with a compaction in each period. Exits with 1 if a call failed.
 /// </summary>
 internal sealed class SteadyUseScenario : IDisposable
 {
@@ -41,7 +41,7 @@ internal sealed class SteadyUseScenario : IDisposable
                 $"\n| {store}, minute | Calls | Failed | CPU per call, µs | p99, ms | Resident, MiB | Disk, MiB |");
             Console.WriteLine("|--:|--:|--:|--:|--:|--:|--:|");
             using var scenario = new SteadyUseScenario(nodes);
-            var load = await scenario.StartLoadAsync(period);
+            var load = await scenario.StartLoadAsync(period, speed: arguments.Count(3, 1));
             failures += await scenario.ReportAsync(workspace, periods, period);
             await scenario._stop.CancelAsync();
             await Task.WhenAll(load);
@@ -109,16 +109,16 @@ internal sealed class SteadyUseScenario : IDisposable
         return total;
     }
 
-    /// <summary>About 40 calls per second, spread over the nodes.</summary>
-    private async Task<List<Task>> StartLoadAsync(TimeSpan period)
+    /// <summary>About 40 calls per second for each unit of speed, spread over the nodes.</summary>
+    private async Task<List<Task>> StartLoadAsync(TimeSpan period, int speed)
     {
         var previous = await _callers[0].PutAsync("/steady/start", "");
         List<Task> load =
         [
-            RepeatAsync(perSecond: 5, WorkOffAsync),
-            RepeatAsync(perSecond: 5, UpdateAsync),
-            RepeatAsync(perSecond: 2, AnnounceAsync),
-            RepeatAsync(perSecond: 1, ResumeAsync),
+            RepeatAsync(perSecond: 5 * speed, WorkOffAsync),
+            RepeatAsync(perSecond: 5 * speed, UpdateAsync),
+            RepeatAsync(perSecond: 2 * speed, AnnounceAsync),
+            RepeatAsync(perSecond: speed, ResumeAsync),
             RepeatAsync(1 / period.TotalSeconds, async caller =>
             {
                 // As Kubernetes does, up to the revision of the time before.
@@ -132,7 +132,7 @@ internal sealed class SteadyUseScenario : IDisposable
             var mutex = new EtcdMutex(caller, "/steady/lock/", lease);
             load.Add(RepeatAsync(perSecond: 1, _ => caller.WatchAsync(Prefix(All), 0, long.MaxValue, _stop.Token)));
             load.Add(RepeatAsync(3.0 / EtcdMutex.LeaseSeconds, _ => caller.RenewAsync(lease)));
-            load.Add(RepeatAsync(perSecond: 1, async _ =>
+            load.Add(RepeatAsync(perSecond: speed, async _ =>
             {
                 await mutex.LockAsync(_stop.Token);
                 await mutex.UnlockAsync();
