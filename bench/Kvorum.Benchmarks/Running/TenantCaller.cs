@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Net;
+using System.Net.Security;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Kvorum.Protocol.Grpc;
@@ -10,12 +11,14 @@ namespace Kvorum.Benchmarks;
 
 /// <summary>One user's gRPC calls to Kvorum or etcd. It never retries, so every refusal shows.</summary>
 /// <param name="timeout">Of each call; by default none.</param>
-internal sealed class TenantCaller(string url, string token, TimeSpan? timeout = null) : IDisposable
+internal sealed class TenantCaller(
+    string url, string token, TimeSpan? timeout = null, SslClientAuthenticationOptions? tls = null) : IDisposable
 {
     private readonly HttpMessageInvoker _http = new(new SocketsHttpHandler
     {
         UseProxy = false,
         EnableMultipleHttp2Connections = true,
+        SslOptions = tls,
     });
 
     public static bool IsFailure(Exception e) => e is HttpRequestException or IOException or OperationCanceledException;
@@ -25,7 +28,7 @@ internal sealed class TenantCaller(string url, string token, TimeSpan? timeout =
     public static ByteString EndOf(string prefix) => Bytes(prefix[..^1] + (char)(prefix[^1] + 1));
 
     /// <summary>The same user on a connection of its own.</summary>
-    public TenantCaller ConnectAgain() => new(url, token, timeout);
+    public TenantCaller ConnectAgain() => new(url, token, timeout, tls);
 
     public async Task<V3.RangeResponse> GetAsync(string key) =>
         V3.RangeResponse.Parser.ParseFrom(await CallAsync("KV/Range", new V3.RangeRequest { Key = Bytes(key) }));
