@@ -344,7 +344,7 @@ public sealed partial class RaftNode
     {
         var log = new RaftLog(recovered.LogStart, _options.LogBlockBits, _options.TrailingBytesMax / 16);
         var memberships = new MembershipHistory(recovered.Applied, recovered.Membership);
-        foreach (var entry in recovered.Entries)
+        foreach (var entry in recovered.Scan(first: 0))
         {
             log.Append(entry);
             log.Trim(entry.Index, _options.CacheBytesMax);
@@ -354,9 +354,8 @@ public sealed partial class RaftNode
             }
         }
 
-        // An installed snapshot is durable before the log is reset to it. After a crash in between, the log on disk
-        // ends before the snapshot or disagrees with it: nothing in it was acknowledged beyond the snapshot, so it is
-        // dropped now.
+        // An installed snapshot is durable before the log is reset to it. After a crash in between, the log ends before
+        // the snapshot or disagrees with it. Nothing in it was acknowledged beyond the snapshot, so it is dropped.
         if (recovered.Snapshot is { LastIncluded: var last } && last.Index >= log.Start.Index && !log.Contains(last))
         {
             log.Reset(last);
@@ -364,6 +363,7 @@ public sealed partial class RaftNode
             _unwrittenStart = last;
         }
 
+        log.Reload(recovered.Entries);
         return (log, memberships);
     }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 
 namespace Kvorum.Kv.Tests;
 
@@ -14,9 +15,8 @@ public sealed class LargeArrayTests
     [Fact]
     public async Task Dead_large_arrays_leave_an_eighth_of_a_limited_heap_free()
     {
-        if (Environment.GetEnvironmentVariable(LimitVariable) != $"{HeapBytes:x}")
+        if (await RanInLimitedProcessAsync(HeapBytes))
         {
-            await RunInLimitedProcessAsync(nameof(Dead_large_arrays_leave_an_eighth_of_a_limited_heap_free));
             return;
         }
 
@@ -25,11 +25,24 @@ public sealed class LargeArrayTests
             valueBytes => Assert.InRange(PeakOfOverwrites(valueBytes), HeapBytes / 2, HeapBytes / 8 * 7));
     }
 
-    /// <summary>Half of the heap stays alive, as in a store at its default quota.</summary>
-    private static long PeakOfOverwrites(int valueBytes)
+    [Fact]
+    public async Task Dead_large_arrays_do_not_grow_with_the_live_ones()
+    {
+        if (await RanInLimitedProcessAsync(8L << 30))
+        {
+            return;
+        }
+
+        Assert.All<long>(
+            [100 << 20, 1_000 << 20],
+            liveBytes => Assert.InRange(PeakOfOverwrites(1 << 20, liveBytes) - liveBytes, 0, 64 << 20));
+    }
+
+    /// <param name="liveBytes">By default half of the heap, as in a store at its default quota.</param>
+    private static long PeakOfOverwrites(int valueBytes, long liveBytes = HeapBytes / 2)
     {
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        var (values, peak) = (new byte[HeapBytes / 2 / valueBytes][], 0L);
+        var (values, peak) = (new byte[liveBytes / valueBytes][], 0L);
         for (var i = 0; i < 6 * values.Length; i++)
         {
             values[i % values.Length] = LargeArray.Allocate(valueBytes);
@@ -39,16 +52,23 @@ public sealed class LargeArrayTests
         return peak;
     }
 
-    private static async Task RunInLimitedProcessAsync(string test)
+    /// <returns>False in that process.</returns>
+    private static async Task<bool> RanInLimitedProcessAsync(long heapBytes, [CallerMemberName] string test = "")
     {
+        if (Environment.GetEnvironmentVariable(LimitVariable) == $"{heapBytes:x}")
+        {
+            return false;
+        }
+
         var start = new ProcessStartInfo(Environment.ProcessPath ?? "", ["--filter-method", $"*.{test}", "--no-ansi"])
         {
             RedirectStandardOutput = true,
-            Environment = { [LimitVariable] = $"{HeapBytes:x}" },
+            Environment = { [LimitVariable] = $"{heapBytes:x}" },
         };
         using var process = Process.Start(start) ?? throw new InvalidOperationException("The test did not start.");
         var output = await process.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
         await process.WaitForExitAsync(TestContext.Current.CancellationToken);
         Assert.True(process.ExitCode == 0 && output.Contains("succeeded: 1", StringComparison.Ordinal), output);
+        return true;
     }
 }

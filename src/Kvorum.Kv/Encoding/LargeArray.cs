@@ -15,6 +15,12 @@ internal static class LargeArray
     /// <summary>The threshold of the large object heap, less an array's header.</summary>
     private const int LargeBytes = 85_000 - 24;
 
+    private const long GarbageBytesMin = 32 << 20;
+
+    /// <summary>The bytes of large arrays that were allocated since a full collection, and its number.</summary>
+    private static long _newBytes;
+    private static int _collection;
+
     /// <summary>Its content is undefined.</summary>
     public static byte[] Allocate(int length)
     {
@@ -45,8 +51,10 @@ internal static class LargeArray
             return;
         }
 
-        // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
         var last = GC.GetGCMemoryInfo();
+        LimitGarbage(length, last);
+
+        // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
         var (limit, used) = (last.TotalAvailableMemoryBytes, GC.GetTotalMemory(forceFullCollection: false) + length);
         var room = limit - last.TotalCommittedBytes;
         if (room - (used - SurvivorsOf(last)) > limit / 4)
@@ -80,6 +88,25 @@ internal static class LargeArray
             {
                 GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
             }
+        }
+    }
+
+    /// <summary>
+    /// The collector lets dead large arrays grow in proportion to live ones, which hold the memory engine's data. This
+    /// allows them only in proportion to the old small objects, on which the work of a collection depends.
+    /// </summary>
+    private static void LimitGarbage(long length, GCMemoryInfo last)
+    {
+        var collection = GC.CollectionCount(GC.MaxGeneration);
+        if (Interlocked.Exchange(ref _collection, collection) != collection)
+        {
+            Interlocked.Exchange(ref _newBytes, 0);
+        }
+
+        var bytesMax = Math.Max(GarbageBytesMin, last.GenerationInfo[GC.MaxGeneration].SizeAfterBytes);
+        if (Interlocked.Add(ref _newBytes, length) > bytesMax)
+        {
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
         }
     }
 }

@@ -54,13 +54,13 @@ internal sealed class AuthProgress(KvMachine machine)
     {
         var (isProtected, awaited, changes) = (machine.Auth.IsEnabled, _awaited, new List<Command>());
         var first = (int)log.Applied.CountSince(log.LogStart.Index);
-        for (var i = first; i < log.Entries.Count; i++)
+        foreach (var entry in log.Scan(first))
         {
-            var entry = log.Entries[i];
             if (entry.Kind is EntryKind.Command
                 && entry.Payload.Span is [_, var kind, ..]
                 && (CommandKind)kind is CommandKind.AuthChange or CommandKind.TokenChange or CommandKind.ImportAuth
-                && Decode(entry) is { } command and not TokenChange { Action: TokenAction.Extend })
+                && Decode(entry with { Payload = entry.Payload.ToArray() }) is { } command
+                    and not TokenChange { Action: TokenAction.Extend })
             {
                 isProtected |= command is AuthChange { Action: AuthAction.Enable }
                     or ImportAuth { Auth.IsEnabled: true };

@@ -129,4 +129,8 @@ public sealed record RecoveredState(
 
     /// <summary>An entry of the log that the host knows to be committed. The first step hands it out.</summary>
     public LogIndex Committed { get; init; }
+
+    /// <inheritdoc cref="IStoredEntries.Scan"/>
+    public IEnumerable<LogEntry> Scan(int first) =>
+        Entries is IStoredEntries stored ? stored.Scan(first) : Entries.Skip(first);
 }

@@ -127,6 +127,16 @@ internal sealed class RaftLog
         Last = entry.Id;
     }
 
+    /// <summary>Replaces the entries in memory after a scan, whose payloads do not last. Before any slice.</summary>
+    /// <param name="entries">All after <see cref="Start"/>.</param>
+    public void Reload(IReadOnlyList<LogEntry> entries)
+    {
+        for (var index = MemoryFirst; index <= Last.Index; index = index.Next)
+        {
+            _blocks[BlockOf(index)][PlaceOf(index)] = entries[(int)index.CountSince(Start.Index) - 1];
+        }
+    }
+
     /// <summary>Removes the entries from <paramref name="from"/> on.</summary>
     public void Truncate(LogIndex from)
     {

@@ -87,7 +87,7 @@ internal sealed class WalLocations
         public int CompareTo(WalLocation other) => index < other.First ? -1 : index > other.Last ? 1 : 0;
     }
 
-    private sealed class StoredEntries(WalLocations locations, IDisk disk, GroupId group) : IReadOnlyList<LogEntry>
+    private sealed class StoredEntries(WalLocations locations, IDisk disk, GroupId group) : IStoredEntries
     {
         private List<LogEntry> _read = [];
 
@@ -101,17 +101,29 @@ internal sealed class WalLocations
                 var index = locations.First.Plus((ulong)place);
                 if (_read.Count == 0 || index < _read[0].Index || index > _read[^1].Index)
                 {
-                    var location = locations.Items[locations.Find(index)];
-                    using var file = disk.Open(location.Segment.File.Path, create: false);
-                    _read = WalReader.Read(file, group, location);
+                    _read = Read(locations.Items[locations.Find(index)], buffer: null);
                 }
 
                 return _read[(int)index.CountSince(_read[0].Index)];
             }
         }
 
+        public IEnumerable<LogEntry> Scan(int first)
+        {
+            var from = locations.First.Plus((ulong)first);
+            var remaining = locations.Items.Where(location => location.Last >= from).ToList();
+            var buffer = remaining.Count == 0 ? [] : LargeArray.Allocate(remaining.Max(item => item.PaddedLength));
+            return remaining.SelectMany(location => Read(location, buffer)).Where(entry => entry.Index >= from);
+        }
+
         public IEnumerator<LogEntry> GetEnumerator() => Enumerable.Range(0, Count).Select(i => this[i]).GetEnumerator();
 
         IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+        private List<LogEntry> Read(in WalLocation location, byte[]? buffer)
+        {
+            using var file = disk.Open(location.Segment.File.Path, create: false);
+            return WalReader.Read(file, group, location, buffer);
+        }
     }
 }

@@ -34,10 +34,11 @@ internal static class WalReader
     }
 
     /// <summary>The entries of a location that still count; records of other types and groups lie between.</summary>
-    public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location)
+    /// <param name="buffer">Receives the records, and so the payloads; null for a new one.</param>
+    public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location, byte[]? buffer = null)
     {
         var entries = new List<LogEntry>(location.Count);
-        Memory<byte> rest = LargeArray.Allocate(location.PaddedLength);
+        var rest = (buffer ?? LargeArray.Allocate(location.PaddedLength)).AsMemory(0, location.PaddedLength);
         ReadExactly(file, rest.Span, location.Offset);
         for (var offset = location.Offset; entries.Count < location.Count;)
         {

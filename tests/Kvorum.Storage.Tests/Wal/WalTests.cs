@@ -31,6 +31,31 @@ public sealed class WalTests : IDisposable
     }
 
     [Theory]
+    [InlineData(0)]
+    [InlineData(7)]
+    [InlineData(60)]
+    public void A_scan_reads_the_entries_through_one_buffer(int first)
+    {
+        var options = Logs.Options(segmentBytes: 4 << 20);
+        var entries = Logs.Entries(term: 1, first: 1, count: 60, payloadBytes: 100_000);
+        using (var wal = Wal.Open(_disk, _directory.Path, options))
+        {
+            Array.ForEach([.. entries.Chunk(3)], part => wal.Append(Logs.Group, part));
+            wal.Sync();
+        }
+
+        using var again = Wal.Open(_disk, _directory.Path, options);
+        var stored = Assert.IsAssignableFrom<IStoredEntries>(again.TakeRecovered(Logs.Group).Entries);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var matches = stored.Scan(first)
+            .Select(entry => entry.Payload.Span.SequenceEqual(entries[entry.Index.Value - 1].Payload.Span)).ToArray();
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 1 << 20);
+        Assert.DoesNotContain(false, matches);
+        Assert.Equal(entries.Skip(first).Select(entry => entry.Id), stored.Scan(first).Select(entry => entry.Id));
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void Segments_double_up_to_their_size_whenever_the_spare_is_made(bool keepsUp)
