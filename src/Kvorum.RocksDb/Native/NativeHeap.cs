@@ -11,10 +11,12 @@ internal static unsafe class NativeHeap
     /// Keeps glibc's default of 128 KiB, which it otherwise raises with each large block freed (mallopt(3)). Large
     /// cached blocks would then fragment the per-thread heaps, and memory would keep growing beyond the cache's size.
     /// </summary>
+    /// <remarks>It is a setting of the whole process, so the program must ask for it.</remarks>
     public static void PinMmapThreshold()
     {
         const int MmapThreshold = -3;
-        if (Find("mallopt") is var set and not 0)
+        if (AppContext.TryGetSwitch("Kvorum.RocksDb.PinMmapThreshold", out var isAsked) && isAsked
+            && Find("mallopt") is var set and not 0)
         {
             _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
         }
