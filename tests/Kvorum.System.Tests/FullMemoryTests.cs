@@ -196,8 +196,12 @@ public sealed class FullMemoryTests : IDisposable
                 await SendAsync(node, HttpMethod.Get, $"/v1/kv/k{caller % 4}");
                 await SendAsync(node, HttpMethod.Put, $"/v1/kv/{IdleClient.Key}", Large[..1_500]);
             }
-        });
+        }).ToArray();
+
+        // A node that gets no CPU time for a moment finds all the requests at once.
+        node.Pause();
         var writers = _clients.Select(client => client.SendPutsAsync(count: 2, valueBytes: 8_000, Cancel)).ToArray();
+        node.Continue();
         await Task.WhenAll(callers);
         await Task.WhenAll(writers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // Some are closed.
 

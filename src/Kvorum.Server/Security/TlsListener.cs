@@ -46,7 +46,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
     private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        var stream = new TransportStream(transport, _turns);
+        var stream = new TransportStream(transport, _turns) { Records = port == TlsPort.Clients ? new() : null };
         var tls = new SslStream(stream);
         await using var ownsTls = tls.ConfigureAwait(false);
         var check = new CertificateCheck(credentials, isOfClient: true);

@@ -14,6 +14,9 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
     private bool _isShakingHands = true;
     private bool _hasTurn;
 
+    /// <summary>If set, a read waits for a complete record.</summary>
+    public TlsRecords? Records { get; init; }
+
     /// <summary>Something was received: there is somebody to speak of.</summary>
     public bool HasHeard { get; private set; }
 
@@ -45,21 +48,23 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
         {
             var read = await transport.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
             var received = read.Buffer;
-            var count = (int)Math.Min(received.Length, buffer.Length);
-            var isEmpty = received.IsEmpty; // Advancing recycles the segments.
+            var ready = Records is null || read.IsCompleted ? received.Length : Records.CompleteBytesOf(received);
+            var count = (int)Math.Min(ready, buffer.Length); // An empty buffer asks only whether something came.
+            HasHeard |= !received.IsEmpty;
             received.Slice(0, count).CopyTo(buffer.Span);
-            transport.Input.AdvanceTo(received.GetPosition(count)); // An empty buffer asks only whether something came.
+            Records?.Take(count);
+            var taken = received.GetPosition(count);
+            transport.Input.AdvanceTo(taken, ready == 0 ? received.End : taken);
             if (read.IsCanceled)
             {
                 throw new OperationCanceledException("The read was cancelled.");
             }
 
-            if (isEmpty && !read.IsCompleted)
+            if (ready == 0 && !read.IsCompleted)
             {
                 continue;
             }
 
-            HasHeard |= count > 0;
             if (_isShakingHands && turns is not null)
             {
                 // What follows computes for a millisecond: never on the thread that brought the bytes, which serves

@@ -30,5 +30,48 @@ public sealed class TransportStreamTests
         Assert.Equal(sent, received);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(4)]
+    [InlineData(5)]
+    [InlineData(16_004)]
+    public async Task Part_of_a_record_stays_in_the_transport(int arrived)
+    {
+        var cancel = TestContext.Current.CancellationToken;
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: SegmentBytes, resumeWriterThreshold: 1));
+        await using var stream = new TransportStream(new Duplex(pipe.Reader, pipe.Writer), null) { Records = new() };
+        byte[] first = [23, 3, 3, 0, 2, 7, 7], second = [23, 3, 3, 0x3E, 0x80, .. new byte[16_000]];
+        var received = new byte[32 << 10];
+
+        var writing = pipe.Writer.WriteAsync((byte[])[.. first, .. second[..arrived]], cancel);
+        Assert.Equal(3, await stream.ReadAsync(received.AsMemory(0, 3), cancel));
+        Assert.Equal(4, await stream.ReadAsync(received, cancel));
+        var waiting = stream.ReadAsync(Memory<byte>.Empty, cancel);
+        await writing;
+        Assert.False(waiting.IsCompleted);
+
+        writing = pipe.Writer.WriteAsync(second.AsMemory(arrived), cancel);
+        Assert.Equal(0, await waiting);
+        Assert.Equal(second, received[..await stream.ReadAsync(received, cancel)]);
+        await writing;
+    }
+
+    [Theory]
+    [InlineData("G", false)]
+    [InlineData("GET / HTTP/1.1\r\n", false)]
+    [InlineData("\x16\x03\x03\x7f\x7f", false)]
+    [InlineData("\x16\x03\x03\x01\x01", true)]
+    public async Task Input_that_cannot_become_a_record_is_not_held_back(string text, bool ends)
+    {
+        var cancel = TestContext.Current.CancellationToken;
+        var pipe = new Pipe();
+        await using var stream = new TransportStream(new Duplex(pipe.Reader, pipe.Writer), null) { Records = new() };
+
+        await pipe.Writer.WriteAsync(System.Text.Encoding.ASCII.GetBytes(text), cancel);
+        await (ends ? pipe.Writer.CompleteAsync() : default);
+
+        Assert.Equal(text.Length, await stream.ReadAsync(new byte[100], cancel).AsTask().WaitAsync(Wait.Usual, cancel));
+    }
+
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }
