@@ -1,13 +1,18 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using Google.Protobuf;
 using Kvorum.Kv;
+using Kvorum.Protocol.Grpc;
+using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
 /// <summary>Encodes rows straight from the engine, as the <c>kvs</c> field of a <c>RangeResponse</c>.</summary>
 internal static class RangeEncoding
 {
+    private const byte HeaderTag = 0x0A;
     private const byte KvsTag = 0x12;
+    private const byte CountTag = 0x20;
     private const byte KeyTag = 0x0A;
     private const byte CreateRevisionTag = 0x10;
     private const byte ModRevisionTag = 0x18;
@@ -24,24 +29,29 @@ internal static class RangeEncoding
     /// <summary>Writes a row. If its value is large, the rest is returned, to be sent in slices.</summary>
     public static byte[]? Write(IBufferWriter<byte> output, in Row row, int valueLength)
     {
-        var content = ContentSize(row, valueLength);
         var endBytes = valueLength + SizeOf(row.Header.Lease);
         var large = valueLength > ServerLimits.SliceBytes ? LargeArray.Allocate(endBytes) : null;
-        var size = FieldSize(content) - (large?.Length ?? 0);
-        var rest = Write(Write(output.GetSpan(size), KvsTag, content), KeyTag, row.Key.Length);
-        row.Key.CopyTo(rest);
-        rest = Write(rest[row.Key.Length..], CreateRevisionTag, row.Header.CreateRevision);
-        rest = Write(Write(rest, ModRevisionTag, row.Header.Mod.Main), VersionTag, row.Header.Version);
-        rest = Write(rest, ValueTag, valueLength);
-        rest = large is null ? rest : large;
-        if (valueLength > 0)
-        {
-            row.CopyValueTo(rest);
-        }
-
-        Write(rest[valueLength..], LeaseTag, row.Header.Lease);
+        var size = SizeOf(row, valueLength) - (large?.Length ?? 0);
+        Write(output.GetSpan(size), row, valueLength, large);
         output.Advance(size);
         return large;
+    }
+
+    /// <summary>The size of the whole response for one row.</summary>
+    public static int SizeOfOnly(V3.ResponseHeader header, in Row row) =>
+        FieldSize(header.CalculateSize()) + SizeOf(row, row.ValueLength) + SizeOf(1);
+
+    /// <summary>Writes that response as a frame: all of it, or nothing if the value cannot be read.</summary>
+    public static void WriteOnly(IBufferWriter<byte> output, V3.ResponseHeader header, in Row row, int size)
+    {
+        var frame = output.GetSpan(GrpcFraming.HeaderBytes + size);
+        frame[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(frame[1..], size);
+        var headerBytes = header.CalculateSize();
+        var rest = Write(frame[GrpcFraming.HeaderBytes..], HeaderTag, headerBytes);
+        header.WriteTo(rest[..headerBytes]);
+        Write(Write(rest[headerBytes..], row, row.ValueLength, large: null), CountTag, 1);
+        output.Advance(GrpcFraming.HeaderBytes + size);
     }
 
     /// <summary>Writes a tag and a varint, or nothing for zero.</summary>
@@ -62,6 +72,22 @@ internal static class RangeEncoding
 
         bytes[count] = (byte)rest;
         return bytes[(count + 1)..];
+    }
+
+    private static Span<byte> Write(Span<byte> bytes, in Row row, int valueLength, byte[]? large)
+    {
+        var rest = Write(Write(bytes, KvsTag, ContentSize(row, valueLength)), KeyTag, row.Key.Length);
+        row.Key.CopyTo(rest);
+        rest = Write(rest[row.Key.Length..], CreateRevisionTag, row.Header.CreateRevision);
+        rest = Write(Write(rest, ModRevisionTag, row.Header.Mod.Main), VersionTag, row.Header.Version);
+        rest = Write(rest, ValueTag, valueLength);
+        rest = large is null ? rest : large;
+        if (valueLength > 0)
+        {
+            row.CopyValueTo(rest);
+        }
+
+        return Write(rest[valueLength..], LeaseTag, row.Header.Lease);
     }
 
     private static int ContentSize(in Row row, int valueLength) =>

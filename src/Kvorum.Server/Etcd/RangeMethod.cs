@@ -35,12 +35,52 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
             return;
         }
 
+        if (!isStream && pipe is FramePipe frames && IsPlainGet(request))
+        {
+            using var view = await call.OpenViewAsync(query, consistency).ConfigureAwait(false);
+            if (TrySend(view, query.Key.Span, http, call, frames))
+            {
+                return;
+            }
+
+            consistency = Consistency.Local; // This node is current now.
+        }
+
         // A caller that asked for all rows would take a part for all.
         var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
         EtcdErrors.Check(request.Limit <= 0 && result.HasMore ? CommandStatus.ResponseTooLarge : result.Status);
         var response = EtcdMapping.ToPb(result, node.Header(result.Revision));
         await pipe.SendOnlyAsync(isStream ? new V3.RangeStreamResponse { RangeResponse = response } : response, call)
             .ConfigureAwait(false);
+    }
+
+    private static bool IsPlainGet(V3.RangeRequest request) => request is
+    {
+        RangeEnd.IsEmpty: true, Revision: <= 0, KeysOnly: false, CountOnly: false,
+        MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0,
+    };
+
+    /// <summary>Encodes a key straight from the engine, unless the response is large or must wait.</summary>
+    private bool TrySend(IEngineView view, ReadOnlySpan<byte> key, HttpContext http, GrpcCall call, FramePipe pipe)
+    {
+        var header = node.Header(view.Revision);
+        if (!view.TryGet(key, view.Revision, out var row))
+        {
+            var none = new V3.RangeResponse { Header = header };
+            pipe.Counters?.CountSent(none.CalculateSize());
+            GrpcFraming.Write(http.Response.BodyWriter, none);
+            return true;
+        }
+
+        var bytes = RangeEncoding.SizeOfOnly(header, row);
+        if (!call.TryReserveBufferedResult(bytes))
+        {
+            return false;
+        }
+
+        pipe.Counters?.CountSent(bytes);
+        RangeEncoding.WriteOnly(http.Response.BodyWriter, header, row, bytes);
+        return true;
     }
 
     private RangeQuery QueryOf(V3.RangeRequest request, GrpcCall call)

@@ -20,15 +20,16 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     public override ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser) =>
         ReadAsync(parser, isOnly: true, CancellationToken.None)!;
 
-    /// <summary>A small response leaves together with the trailers.</summary>
+    /// <summary>A response leaves together with the trailers, unless it is large or many are unread.</summary>
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
         var bytes = message.CalculateSize();
-        if (bytes > MemoryCosts.IncludedBytes)
+        if (!Call.Memory.MayBuffer(bytes))
         {
             return base.SendOnlyAsync(message, call);
         }
 
+        Call.Memory.RequireResponse(bytes);
         Counters?.CountSent(bytes);
         GrpcFraming.Write(_output, message);
         return default;

@@ -24,12 +24,17 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
 
     public MemoryPool<byte> MemoryPool => this;
 
-    public override int MaxBufferSize => pool.MaxBufferSize;
+    /// <summary>Kestrel would take a longer block from the shared pool too, but uncounted.</summary>
+    public override int MaxBufferSize => BlockPools.LargeBlockBytes;
+
+    /// <summary>Whether the streams of all connections hold little.</summary>
+    public Func<bool> HasRoom { get; init; } = static () => false;
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
-        var block = new Block(this, pool.Rent(minBufferSize));
-        Count(1);
+        var blocks = Math.Max(1, (minBufferSize + BlockPools.BlockBytes - 1) / BlockPools.BlockBytes);
+        var block = new Block(this, (blocks == 1 ? pool : Shared).Rent(minBufferSize), blocks);
+        Count(blocks);
         return block;
     }
 
@@ -55,14 +60,14 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
         }
     }
 
-    private sealed class Block(ConnectionBuffers owner, IMemoryOwner<byte> block) : IMemoryOwner<byte>
+    private sealed class Block(ConnectionBuffers owner, IMemoryOwner<byte> block, int blocks) : IMemoryOwner<byte>
     {
         public Memory<byte> Memory => block.Memory;
 
         public void Dispose()
         {
             block.Dispose();
-            owner.Count(-1);
+            owner.Count(-blocks);
         }
     }
 }

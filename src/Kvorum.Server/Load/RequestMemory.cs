@@ -135,6 +135,10 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         }
     }
 
+    /// <summary>Whether a response may stay in the web server's buffers after its request has ended.</summary>
+    public bool MayBuffer(int bytes) => bytes <= MemoryCosts.IncludedBytes
+        || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasRoom() is true);
+
     public void ReleaseResponse() => _response?.Shrink(0);
 
     /// <summary>Reserves memory that a stream keeps without a time limit.</summary>

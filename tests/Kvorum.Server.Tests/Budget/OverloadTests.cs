@@ -90,6 +90,30 @@ public sealed class OverloadTests : IAsyncLifetime
         Assert.Equal(puts.Length, (await _etcd.GetAsync("k", "l")).Kvs.Count);
     }
 
+    [Fact]
+    public async Task One_key_reads_as_in_a_range_at_every_size()
+    {
+        var lease = (await _etcd.GrantAsync(600)).ID;
+        foreach (var bytes in (int[])[0, 1, 127, 128, 4_000, 4_096, 16_383, 16_384, 32_700, 32_768, 70_000])
+        {
+            await _etcd.PutAsync(new PutRequest { Key = Bytes("k"), Value = Bytes(Large[..bytes]), Lease = lease });
+            Assert.Equal(await _etcd.GetAsync("k", "l"), await _etcd.GetAsync("k"));
+        }
+
+        Assert.Equal(await _etcd.GetAsync("none", "o"), await _etcd.GetAsync("none"));
+    }
+
+    [Fact]
+    public async Task Many_reads_of_a_medium_value_do_not_cost_the_connection()
+    {
+        await _etcd.PutAsync("k", Large[..30_000]);
+
+        await Parallel.ForAsync(0, 1_000, new ParallelOptions { MaxDegreeOfParallelism = 100 }, async (_, _) =>
+            Assert.Equal(30_000, (await _etcd.GetAsync("k")).Kvs.Single().Value.Length));
+
+        Assert.Equal(0, Budget.Shortages.RefusalsFor(Node.LoadResource.Connections));
+    }
+
     [Theory]
     [InlineData("prefix=k")]
     [InlineData("prefix=k&delimiter=/")]

@@ -1,0 +1,67 @@
+using System.Buffers;
+using System.IO.Pipelines;
+
+namespace Kvorum.Server.Tests.Budget;
+
+public sealed class BlockPoolsTests
+{
+    private const int Large = BlockPools.LargeBlockBytes;
+    private const int Small = BlockPools.BlockBytes;
+
+    [Theory]
+    [InlineData(Large, 0)]
+    [InlineData(8 * Large, 4)]
+    [InlineData(1 << 30, 256)]
+    public void All_sockets_share_one_bounded_stock_and_then_get_small_blocks(long pooledBytes, int stock)
+    {
+        var pools = new BlockPools(pooledBytes, () => { });
+        using MemoryPool<byte> one = pools.Create(), other = pools.Create();
+
+        for (var round = 0; round < 2; round++)
+        {
+            var blocks = Enumerable.Range(0, stock + 3).Select(n => (n % 2 == 0 ? one : other).Rent(Small)).ToList();
+
+            var sizes = blocks.Select(block => block.Memory.Length);
+            Assert.Equal([.. Enumerable.Repeat(Large, stock), Small, Small, Small], sizes);
+            Assert.Equal(3 * Small, pools.RentedBytes);
+            blocks.ForEach(block => block.Dispose());
+        }
+    }
+
+    [Fact]
+    public void Streams_take_nothing_from_the_stock()
+    {
+        using var sockets = new BlockPools(1 << 30, () => { }).Create();
+        using var block = BlockPools.SmallBlocksOf(sockets).Rent(Small);
+
+        Assert.Equal(Small, block.Memory.Length);
+    }
+
+    [Fact]
+    public void A_long_block_of_a_stream_is_counted()
+    {
+        var counted = 0L;
+        using var buffers = new ConnectionBuffers(MemoryPool<byte>.Shared, change => counted += change);
+        var pipe = new Pipe(new PipeOptions(buffers));
+
+        pipe.Writer.GetSpan(30_000);
+        Assert.Equal(8 * Small, counted);
+        pipe.Writer.Complete();
+        pipe.Reader.Complete();
+        Assert.Equal(0, counted);
+    }
+
+    [Fact]
+    public async Task A_pipe_that_has_been_read_returns_its_block()
+    {
+        using var sockets = new BlockPools(2 * Large, () => { }).Create();
+        var pipe = new Pipe(new PipeOptions(sockets));
+
+        await pipe.Writer.WriteAsync(new byte[15_000], TestContext.Current.CancellationToken);
+        Assert.True(pipe.Reader.TryRead(out var read) && read.Buffer.IsSingleSegment);
+        pipe.Reader.AdvanceTo(read.Buffer.End);
+
+        using var block = sockets.Rent(Small);
+        Assert.Equal(Large, block.Memory.Length);
+    }
+}
