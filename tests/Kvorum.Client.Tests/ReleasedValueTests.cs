@@ -4,6 +4,7 @@ using System.Reflection;
 using System.Runtime.Loader;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using static Kvorum.Client.Tests.ValueEffectTests;
 
 namespace Kvorum.Client.Tests;
@@ -17,6 +18,16 @@ public sealed class ReleasedValueTests
 
     private static readonly string[] Zones = ["UTC", "America/St_Johns", "Asia/Kathmandu", "Europe/Berlin"];
     private static readonly DateTime Summer = new(2025, 7, 1, 2, 30, 0, DateTimeKind.Utc);
+
+    private static readonly JsonSerializerOptions[] Options =
+    [
+        new(JsonSerializerOptions.Web) { WriteIndented = true, IgnoreReadOnlyProperties = true },
+        new(JsonSerializerOptions.Web)
+        {
+            DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+            ReferenceHandler = ReferenceHandler.IgnoreCycles,
+        },
+    ];
 
     public static TheoryData<string> Releases => [.. ReleasedBuild.Live.Except(["0.1", "0.2"])];
 
@@ -43,14 +54,21 @@ public sealed class ReleasedValueTests
             foreach (var (index, name) in Zones.Index())
             {
                 Enter(name, Culture(index));
-                var correct = 0;
-                Assert.All(samples, sample => correct += sample.Compare(library) ? 1 : 0);
-                Assert.InRange(correct, samples.Length / 3, samples.Length);
+                Compare(samples, options: null);
             }
+
+            Assert.All(Options, options => Compare(Campaign.IsLong ? samples : Leaves(), options));
         }
         finally
         {
             Enter(zone, culture);
+        }
+
+        void Compare(Sample[] all, JsonSerializerOptions? options)
+        {
+            var correct = 0;
+            Assert.All(all, sample => correct += sample.Compare(library, options) ? 1 : 0);
+            Assert.InRange(correct, all.Length / 3, all.Length);
         }
     }
 
@@ -96,6 +114,12 @@ public sealed class ReleasedValueTests
         Of(() => new Job { Done = () => { } }, job => $"{job.Best}"),
         Of(() => new User { Name = "ada", Password = null }, login => $"{login.Name}"),
         Of(Family, tree => tree.Children[0].Name),
+        Of(ValueMarkTests.Settable.Filled), Of(() => new ValueMarkTests.Constructed("x"), one => one.Bound),
+        Of(() => new ValueMarkTests.Guarded().With("x"), one => one.Secret),
+        Of(() => new Exposed { Names = Once() }, one => string.Join(',', one.Names)),
+        Of(() => new Sketch(), sketch => $"{sketch.Shapes[0]}"), Of(() => new Survey(), one => $"{one.Range.Min}"),
+        Of(() => new Journal().With(DateTimeOffset.UnixEpoch), journal => $"{journal.Entries.Count}"),
+        Of(() => new Drawing(), one => $"{one.Shape}"), Of(() => new Album(), album => $"{album.Shapes[0]}"),
     ];
 
     private static Tree Family()
@@ -113,7 +137,7 @@ public sealed class ReleasedValueTests
         public abstract Sample Wrap(int wrapper);
 
         /// <returns>Whether the release reads the value back.</returns>
-        public abstract bool Compare(Assembly library);
+        public abstract bool Compare(Assembly library, JsonSerializerOptions? options);
     }
 
     /// <param name="show">The part of a value that must come back.</param>
@@ -132,12 +156,12 @@ public sealed class ReleasedValueTests
             _ => Of(() => Once().Select(_ => create()), items => string.Join(';', items.Select(show))),
         };
 
-        public override bool Compare(Assembly library)
+        public override bool Compare(Assembly library, JsonSerializerOptions? options)
         {
             var type = library.GetType("Kvorum.Client.JsonValueSerializer`1")?.MakeGenericType(typeof(Box<T>));
-            var old = type?.GetConstructor([typeof(JsonSerializerOptions)])?.Invoke([null]);
+            var old = type?.GetConstructor([typeof(JsonSerializerOptions)])?.Invoke([options]);
             Assert.NotNull(old);
-            var today = new JsonValueSerializer<Box<T>>();
+            var today = new JsonValueSerializer<Box<T>>(options);
             var expected = show(create());
             var written = JsonContracts.Try(() => today.Serialize(new(create())).ToArray());
             Assert.Equal(expected, written is null ? expected : show(today.Deserialize(written).Content));
@@ -154,7 +178,7 @@ public sealed class ReleasedValueTests
             var convert = stored.GetType().GetMethod("op_Implicit", [typeof(byte[])]);
             Assert.Equal(expected, ShowOld(convert?.Invoke(null, [own.ToArray()])));
             var member = today.Json.WriteMember(new(create()), isStored: true);
-            Assert.Contains(Identity(bytes), new[] { Identity(member.Bytes), Identity(member.Former ?? []) });
+            Assert.Contains($"{(Bytes)bytes}", new[] { $"{member.Bytes}", $"{(Bytes)(member.Former ?? [])}" });
             return true;
 
             object? Call(string method, object? argument) => type?.GetMethod(method)?.Invoke(old, [argument]);
@@ -163,10 +187,6 @@ public sealed class ReleasedValueTests
         }
 
         public override string ToString() => $"{typeof(T)} in {TimeZoneInfo.Local.Id}";
-
-        /// <summary>The former identity of a lazy sequence comes from a copy, which escapes the plus sign.</summary>
-        private static string Identity(Bytes json) =>
-            $"{typeof(T)}".Contains("IEnumerable") ? $"{json}".Replace(@"\u002B", "+") : $"{json}";
     }
 
     /// <summary>A sample sets one member, and reads only that one.</summary>

@@ -30,6 +30,23 @@ public sealed partial class ValueEffectTests
         var member = Member(new Mail { To = Once(), Count = 2 });
         Assert.Equal($$"""{"to":{{Names}},"count":2}""", member.Bytes.ToString());
         Assert.Equal($$"""{"to":{{Names}}}""", ((Bytes)(member.Former ?? [])).ToString());
+        Assert.Equal(["ann", "bob"], Copy(new Exposed { Names = Once() }).Names);
+    }
+
+    [Fact]
+    public void A_member_of_a_set_is_serialized_once_and_has_the_exact_former_identity()
+    {
+        var value = new Counting { Field = 5 };
+        Assert.Equal("""{"reads":1,"version":1,"extra":{}}""", ((Bytes)(Member(value).Former ?? [])).ToString());
+        Assert.Equal((2, 1), (value.Reads, value.Version));
+
+        var nested = new Box<object[]>([DateTimeOffset.UnixEpoch, (1, 2), new Mail { Count = 1 }, new Ordered()]);
+        foreach (var options in new[] { JsonSerializerOptions.Web, new() { WriteIndented = true, IndentSize = 3 } })
+        {
+            Assert.Equal(
+                JsonSerializer.SerializeToUtf8Bytes(nested, options),
+                new JsonValueSerializer<Box<object[]>>(options).Json.WriteMember(nested, isStored: true).Former);
+        }
     }
 
     [Fact]
@@ -78,7 +95,7 @@ public sealed partial class ValueEffectTests
     public void A_get_only_collection_is_compared_but_a_computed_property_is_not()
     {
         Assert.Equal("""{"tags":[],"hasHint":true}""", Json(new Tagged { Hint = "x" }));
-        Assert.Contains("$.tags", Assert.Throws<ArgumentException>(() => Json(new Tagged().Add("a"))).Message);
+        Assert.Contains("$.tags", Refusal(new Tagged().Add("a")));
         Assert.Contains("Mascot", Json<object>(new ValueTests.Cached(), JsonSerializerOptions.Default));
     }
 
@@ -119,11 +136,24 @@ public sealed partial class ValueEffectTests
     }
 
     [Fact]
-    public void A_field_that_cannot_be_read_is_refused_once_it_has_another_type_than_its_initial_value()
+    public void An_initialized_field_that_JSON_cannot_restore_is_refused_once_it_changes()
     {
         Assert.Equal("{}", Json(new Drawing()));
-        Assert.Contains("'shape'", Assert.Throws<ArgumentException>(() => Json(new Drawing { Shape = new Growing() }))
-            .Message);
+        Assert.Contains("'shape'", Refusal(new Drawing { Shape = new Growing() }));
+        Assert.Contains("'shape'", Refusal(new Drawing { Shape = new Disc(2) }));
+
+        Assert.Equal(1, Copy(new Album()).Shapes[0].Size);
+        Assert.Contains("$.shapes", Refusal(new Album { Shapes = [new Disc(2)] }));
+
+        Assert.Equal("{}", Json(new Survey()));
+        Assert.Contains("'range'", Refusal(new Survey { Range = { Samples = [1] } }));
+    }
+
+    [Fact]
+    public void A_private_setter_whose_type_cannot_be_read_is_refused_once_it_changes()
+    {
+        Assert.Equal(1, Copy(new Sketch()).Shapes[0].Size);
+        Assert.Contains("$.shapes", Refusal(new Sketch { Shapes = { [0] = new Disc(2) } }));
     }
 
     [Fact]
@@ -228,6 +258,9 @@ public sealed partial class ValueEffectTests
     private static string Json<T>(T value, JsonSerializerOptions? options = null)
         where T : notnull => new JsonValueSerializer<T>(options).Serialize(value).ToString();
 
+    private static string Refusal<T>(T value)
+        where T : notnull => Assert.Throws<ArgumentException>(() => Json(value)).Message;
+
     private static T Copy<T>(T value)
         where T : notnull => new JsonValueSerializer<T>().Deserialize(Json(value));
 
@@ -241,6 +274,21 @@ public sealed partial class ValueEffectTests
         public int Count;
 
         public IEnumerable<string> To { get; set; } = [];
+    }
+
+    internal sealed class Exposed
+    {
+        public IEnumerable<string> Source = [];
+
+        public IEnumerable<string> Names { get => Source; set => Source = value; }
+    }
+
+    internal sealed class Ordered
+    {
+        [JsonPropertyOrder(-1)]
+        public int First = 1;
+
+        public int Second { get; set; }
     }
 
     internal sealed class Counting : IJsonOnSerializing
@@ -293,6 +341,7 @@ public sealed partial class ValueEffectTests
         public CancellationToken Cancel;
         public Action? Done;
         public Task? Work;
+        public System.Diagnostics.Stopwatch Timer = System.Diagnostics.Stopwatch.StartNew();
         public double Best = double.PositiveInfinity;
         public IComparer<string> Comparer = StringComparer.Ordinal;
         public System.Text.Encoding Encoding = System.Text.Encoding.UTF8;
@@ -359,6 +408,42 @@ public sealed partial class ValueEffectTests
     {
         public IShape Shape = new Disc(1);
         public IShape Clock = new Growing();
+    }
+
+    internal sealed class Album
+    {
+        public List<IShape> Shapes = [new Disc(1)];
+    }
+
+    internal sealed class Journal
+    {
+        [JsonInclude]
+        private List<object> _entries = [];
+
+        public IReadOnlyList<object> Entries => _entries;
+
+        public Journal With(object entry)
+        {
+            _entries = [entry];
+            return this;
+        }
+    }
+
+    internal sealed class Sketch
+    {
+        public List<IShape> Shapes { get; private set; } = [new Disc(1)];
+    }
+
+    internal sealed class Survey
+    {
+        public Extremes Range = new();
+    }
+
+    internal sealed class Extremes
+    {
+        public double Min { get; set; } = double.PositiveInfinity;
+
+        public int[] Samples { get; set; } = [];
     }
 
     internal sealed class Line<T>

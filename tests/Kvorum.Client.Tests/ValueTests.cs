@@ -51,8 +51,15 @@ public sealed partial class ValueTests
         IsRefused<Animal>(new Dog("Rex", "pug"), "JsonDerivedType(typeof(Dog)");
         IsRefused<Box<Animal[]>>(new([new Animal("Tom"), new Dog("Rex", "pug")]), "Dog");
         IsRefused(new Basket { Items = { 1 } }, "$.items");
-        IsRefused(new List<Basket> { new(), new() { Items = { 1 } } }, "$[1].items");
+        IsRefused(new List<Basket> { new(), new() { Items = { 1 } } }, "$[*].items");
         IsRefused(new Stack<int>([1, 2]), "$[0]");
+        IsRefused(new Box<Stack<Seat>[]>([new([new("A", 1), new("B", 1)])]), "$.content[0][0]");
+        IsRefused(Range.All, "$.end");
+        IsRefused(Enumerable.Range(0, 2).Select(Animal (_) => new Dog("Rex", "pug")), "Dog");
+        IsRefused(Enumerable.Range(0, 2).Select(i => new Basket { Items = { i } }), "$[*].items");
+        IsRefused(new Shelf { Top = { Lines = [new() { Id = 2 }] } }, "$.top.lines");
+        IsRefused(new Shelf { Slots = { [1] = 3 } }, "$.slots");
+        IsRefused(new Shelf { IsOpen = false }, "$.isOpen");
         IsRefused(new BigInteger(12), "comes back changed");
         IsRefused(new Secret(3), "only non-public members");
         IsRefused<IComparable>(3, "interface");
@@ -67,6 +74,9 @@ public sealed partial class ValueTests
         KeepsBytes(new Line { Id = 1 });
         KeepsBytes(Account.With(7));
         KeepsBytes(new Basket());
+        KeepsBytes(new Shelf());
+        KeepsBytes(new Offer { Discount = 2 });
+        KeepsBytes(new Box<object>(new Basket { Items = { 1 } }));
         KeepsBytes(new Wrapped { Count = 3 });
         KeepsBytes(new Cached { Id = 1, Scratch = "x" });
         KeepsBytes(new { Name = "tea", Tags = new List<string> { "green" } });
@@ -86,14 +96,6 @@ public sealed partial class ValueTests
         Assert.Contains("\"Length\":6", For(Generated.Default.Login).Serialize(login).ToString());
         IsRefused(new Login { Password = "", Roles = { "admin" } }, "$.roles");
         IsRefused(new Tally().Add(), "$.total");
-    }
-
-    [Fact]
-    public void A_field_that_its_property_shows_only_in_part_is_hidden_state()
-    {
-        KeepsBytes(new Offer { Discount = 2 });
-        IsRefused(new Offer(), "$.hasDiscount");
-        IsRefused(Range.All, "$.end");
     }
 
     [Fact]
@@ -229,6 +231,21 @@ public sealed partial class ValueTests
     internal sealed record Visit(Login[] Logins)
     {
         public bool IsSecure => Logins.All(login => login.Password is not null);
+    }
+
+    internal sealed class Shelf
+    {
+        public Rack Top { get; } = new();
+
+        public int[] Slots { get; } = [1, 2];
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+        public bool IsOpen { get; set; } = true;
+    }
+
+    internal sealed class Rack
+    {
+        public Line[] Lines { get; set; } = [new() { Id = 1 }];
     }
 
     internal sealed class Tally

@@ -1,5 +1,4 @@
 using System.Collections;
-using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Text;
 using System.Text.Json;
@@ -9,51 +8,52 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>One serialization of a value, and what it met that its JSON does not show.</summary>
-internal sealed class JsonRecording
+internal sealed partial class JsonRecording(bool isCopy)
 {
-    /// <summary>The paths through a densely linked graph are too many to follow.</summary>
-    private const int BackReferencesMax = 100_000;
-
     [ThreadStatic]
     private static JsonRecording? _current;
 
     /// <summary>The objects that are being written, and whether each is at a computed property.</summary>
     private readonly List<(object Value, bool IsComputed)> _open = [];
+    private readonly HashSet<object> _sequences = new(ReferenceEqualityComparer.Instance);
 
-    private bool _isMember;
-    private bool _isCopy;
-    private int _fieldDepth;
-    private int _backReferences;
-    private byte[] _field = [];
+    /// <summary>What the last getter returned, and whether it is a lazy sequence that another has returned.</summary>
     private object? _memberValue;
+    private bool _isRepeated;
 
-    public byte[] Json { get; private set; } = [];
-
-    /// <summary>Whether the caller's contract may write other bytes.</summary>
-    public bool IsExtended { get; private set; }
+    /// <summary>The JSON with public fields.</summary>
+    public byte[] Whole { get; private set; } = [];
 
     /// <summary>What the JSON lacks. It is lost unless the copy has the same note.</summary>
-    public List<(string Reason, string State)> Notes { get; } = [];
+    public List<(string Reason, object? Content)> Notes { get; } = [];
 
-    /// <summary>The private state behind each computed property. If the copy's differs, it is compared.</summary>
-    public HashSet<(string Name, string State)> Inputs { get; } = [];
-
-    /// <summary>The outermost added fields in the JSON, each with its own JSON or else its value.</summary>
-    public List<(string Name, object? Content)> Fields { get; } = [];
-
-    /// <summary>By JSON name.</summary>
+    /// <summary>By JSON name; the root's is <c>$</c>.</summary>
     public Dictionary<string, JsonRisk> Risks { get; } = [];
 
-    /// <param name="type">Its options have passed <see cref="AddTo"/>.</param>
     /// <param name="isMember">The bytes identify a member of a set.</param>
+    public static JsonTypeInfo<T> WriterFor<T>(JsonTypeInfo<T> given, bool isMember) =>
+        JsonContracts.Extend(given, options =>
+        {
+            options.Converters.Add(new UnicodeConverter());
+            options.TypeInfoResolver = JsonTypeInfoResolver.Combine(
+                options.TypeInfoResolver?.WithAddedModifier(type => Observe(type, given.Options, isMember)),
+                new ElementResolver());
+        });
+
     /// <param name="isCopy">The value was read from JSON, so a computed property may lack its inputs.</param>
-    public static JsonRecording Of<T>(T value, JsonTypeInfo<T> type, bool isMember, bool isCopy)
+    public static JsonRecording Of<T>(T value, JsonTypeInfo<T> writer, bool isCopy)
     {
-        var (outer, recording) = (_current, new JsonRecording { _isMember = isMember, _isCopy = isCopy });
+        var (outer, recording) = (_current, new JsonRecording(isCopy));
         _current = recording;
         try
         {
-            recording.Json = JsonSerializer.SerializeToUtf8Bytes(value, type);
+            // Only a converter gets the serializer's own writer, whose position shows where a field starts.
+            var root = new WritingConverter<JsonRecording>(
+                (output, _) => JsonSerializer.Serialize(recording._output = output, value, writer));
+            recording.Whole = JsonSerializer.SerializeToUtf8Bytes(
+                recording, JsonMetadataServices.CreateValueInfo<JsonRecording>(writer.Options, root));
+            recording.Plain = recording._starts.Count is 0 ? recording.Whole : recording.CutFields();
+            recording.Raise("$", JsonMembers.HasStack(typeof(T)) ? JsonRisk.Order : JsonRisk.None);
             return recording;
         }
         finally
@@ -62,36 +62,40 @@ internal sealed class JsonRecording
         }
     }
 
-    public static void AddTo(JsonSerializerOptions options, JsonSerializerOptions given, JsonSerializerOptions reader)
-    {
-        options.Converters.Add(new UnicodeConverter());
-        options.TypeInfoResolver = JsonTypeInfoResolver.Combine(
-            options.TypeInfoResolver?.WithAddedModifier(type => Observe(type, given, reader)), new ElementResolver());
-    }
-
-    private static void Observe(JsonTypeInfo type, JsonSerializerOptions given, JsonSerializerOptions reader)
+    private static void Observe(JsonTypeInfo type, JsonSerializerOptions given, bool isMember)
     {
         if (type.Kind is not JsonTypeInfoKind.Object || Nullable.GetUnderlyingType(type.Type) is not null)
         {
             return;
         }
 
-        var added = JsonContracts.AddedFields(type, given);
-        Array.ForEach(added, field => Guard(type, field, reader));
-        foreach (var property in type.Properties)
+        var added = JsonMembers.AddedTo(type, given);
+        foreach (var member in type.Properties.Where(member => member.Get is not null))
         {
-            if (property.Get is { } get)
+            var isAdded = added.Contains(member);
+            var (get, risk) = (member.Get, JsonMembers.RiskOf(type, member, isAdded));
+            if (JsonMembers.IsLeftOut(type, member, isAdded))
             {
-                var risk = JsonComparison.RiskOf(type.Type, property, isAdded: added.Contains(property));
-                var inputs = risk is JsonRisk.Computed ? JsonComparison.PrivateScalarsOf(type.Type) : [];
-                property.Get = owner => _current is { } now ? now.Get(property, risk, inputs, get, owner) : get(owner);
+                // The identity of a set's member has such a property, and since 0.4 the name of such a field.
+                get = !isMember ? null : isAdded ? _ => JsonMembers.DefaultOf(member.PropertyType) : get;
+                risk = JsonRisk.Computed;
+            }
+
+            member.Get = get is null
+                ? null
+                : owner => _current is { } now ? now.Get(member, risk, get, owner) : get(owner);
+            if (isAdded)
+            {
+                Guard(type, member);
             }
         }
 
+        FieldInfo[] unwritten = [.. JsonMembers.DataFieldsOf(type.Type)
+            .Where(field => type.Properties.Count is 0 || (field.IsPublic && !type.Options.IncludeFields))];
         var (before, after) = (type.OnSerializing, type.OnSerialized);
         type.OnSerializing = value =>
         {
-            _current?.Open(value, type, isExtended: added.Length > 0 || given.IgnoreReadOnlyProperties);
+            _current?.Open(value, type.Type, unwritten);
             before?.Invoke(value);
         };
         type.OnSerialized = value =>
@@ -101,76 +105,26 @@ internal sealed class JsonRecording
         };
     }
 
-    /// <summary>Keeps a field that the caller's contract lacks from failing the write.</summary>
-    private static void Guard(JsonTypeInfo type, JsonPropertyInfo field, JsonSerializerOptions reader)
-    {
-        var (options, own, none) = (type.Options, field.ShouldSerialize, JsonContracts.DefaultOf(field.PropertyType));
-        var isMarked = JsonContracts.IsNotSerialized(type, field);
-        var hasConverter = field.CustomConverter is not null
-            || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
-        var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
-            && type.NumberHandling is null && options.ReferenceHandler is null;
-        if (isApart)
-        {
-            (field.CustomConverter, field.ObjectCreationHandling) = (new FieldConverter(), null);
-        }
-
-        // Release 0.4 had marked fields in the identity of a set's member, so their names stay in it.
-        field.Get = isMarked ? _ => none : field.Get;
-        field.ShouldSerialize = (owner, value) =>
-            _current is { } current && (own?.Invoke(owner, value) ?? IsWanted(value))
-            && ((isMarked && !current._isMember) || (!hasConverter && IsBehaviour(value?.GetType()))
-                ? current.LeaveOut(field)
-                : isApart && value is not null
-                    ? current.TryWriteField(field, value, reader) || current.LeaveOut(field)
-                    : current.Include(field, value));
-
-        // ShouldSerialize overrides these options.
-        bool IsWanted(object? value) =>
-            !(options.IgnoreReadOnlyFields && field.Set is null && value is string or not IEnumerable)
-            && options.DefaultIgnoreCondition switch
-            {
-                JsonIgnoreCondition.WhenWritingNull => value is not null,
-                JsonIgnoreCondition.WhenWritingDefault => !Equals(value, none),
-                _ => true,
-            };
-    }
-
-    /// <summary>A delegate, token, task, lock or handle has no meaning in another process.</summary>
-    private static bool IsBehaviour(Type? type) =>
-        type is { IsEnum: false } && (type == typeof(Delegate) || type == typeof(IntPtr)
-            || type.Namespace is "System.Threading" or "System.Threading.Tasks" || IsBehaviour(type.BaseType));
-
-    private static string Summary(object value) => value switch
-    {
-        ICollection items => string.Join(',', items.Cast<object?>()),
-        ValueType or string => $"{value}",
-        _ => $"{value.GetType()}",
-    };
-
-    private void Open(object value, JsonTypeInfo type, bool isExtended)
+    private void Open(object value, Type declared, FieldInfo[] unwritten)
     {
         if (_fieldDepth > 0 && IsBackReference(value))
         {
             throw new CycleException(ReferenceEquals(value, _memberValue) ? null : value);
         }
 
-        IsExtended |= isExtended;
-
         // A run-time proxy, such as Entity Framework's, stands for its base type.
-        if (value.GetType() is var actual && actual != type.Type && !actual.Assembly.IsDynamic)
+        if (value.GetType() is var actual && actual != declared && !actual.Assembly.IsDynamic)
         {
-            Note($"{actual.Name} comes back as {type.Type.Name}. Add [JsonDerivedType(typeof({actual.Name}), "
-                + $"\"NAME\")] to {type.Type.Name}.");
-        }
-        else if (type.Properties.Count == 0 && StateOf(value, BindingFlags.NonPublic) is { Length: > 0 } state)
-        {
-            Note($"{type.Type} has only non-public members. Mark them [JsonInclude], or add a JsonConverter.", state);
+            Note($"{actual.Name} comes back as {declared.Name}. Add [JsonDerivedType(typeof({actual.Name}), "
+                + $"\"NAME\")] to {declared.Name}.");
         }
 
-        if (!type.Options.IncludeFields && StateOf(value, BindingFlags.Public) is { Length: > 0 } fields)
+        foreach (var field in unwritten.Where(field => !IsOpen(field.GetValue(value))))
         {
-            Note($"the fields of {type.Type} are lost, because a field in the value has a property's name.", fields);
+            var reason = field.IsPublic
+                ? "a field in the value has a property's name."
+                : "the type has only non-public members. Mark them [JsonInclude], or add a JsonConverter.";
+            Note($"{declared.Name}.{field.Name} is lost, because {reason}", field.GetValue(value));
         }
 
         _open.Add((value, false));
@@ -182,130 +136,35 @@ internal sealed class JsonRecording
         _memberValue = null;
     }
 
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Without metadata, the value is accepted.")]
-    private string StateOf(object value, BindingFlags access) => string.Join(
-        ',', value.GetType().GetFields(BindingFlags.Instance | access)
-            .Where(field => !JsonContracts.IsNotSerialized(field) && !IsBehaviour(field.FieldType))
-            .Select(field => field.GetValue(value) is { } item && !IsBackReference(item) ? Summary(item) : "null"));
-
-    private object? Get(
-        JsonPropertyInfo property, JsonRisk risk, FieldInfo[] inputs, Func<object, object?> get, object owner)
+    private object? Get(JsonPropertyInfo member, JsonRisk risk, Func<object, object?> get, object owner)
     {
-        if (inputs.Length > 0)
-        {
-            Inputs.Add((property.Name, string.Join(',', inputs.Select(input => input.GetValue(owner)))));
-        }
-
-        if (risk > Risks.GetValueOrDefault(property.Name))
-        {
-            Risks[property.Name] = risk;
-        }
-
         _open[^1] = (_open[^1].Value, risk is JsonRisk.Computed);
-        return _memberValue = _isCopy && risk is JsonRisk.Computed
-            ? JsonContracts.Try(() => get(owner)) ?? JsonContracts.DefaultOf(property.PropertyType)
+        _memberValue = isCopy && risk is JsonRisk.Computed
+            ? JsonContracts.Try(() => get(owner)) ?? JsonMembers.DefaultOf(member.PropertyType)
             : get(owner);
+
+        // A default that is not written comes back as the initial value.
+        var isUnwritten = risk is JsonRisk.None
+            && member is not { ShouldSerialize: null, Options.DefaultIgnoreCondition: JsonIgnoreCondition.Never }
+            && Equals(_memberValue, JsonMembers.DefaultOf(member.PropertyType));
+        Raise(member.Name, isUnwritten ? JsonRisk.Content : risk);
+        _isRepeated = _memberValue is IEnumerator && !_sequences.Add(_memberValue);
+        return _memberValue;
     }
 
-    /// <summary>Serializes a field by itself, so that it can be left out without writing anything else again.</summary>
-    private bool TryWriteField(JsonPropertyInfo field, object value, JsonSerializerOptions reader)
+    private void Raise(string name, JsonRisk risk)
     {
-        var (depth, noteCount) = (_open.Count, Notes.Count);
-        byte[] json;
-        _fieldDepth++;
-        try
+        if (risk > Risks.GetValueOrDefault(name))
         {
-            if (IsBackReference(value))
-            {
-                return false;
-            }
-
-            json = _fieldDepth <= (field.Options.MaxDepth is 0 ? 64 : field.Options.MaxDepth)
-                ? JsonSerializer.SerializeToUtf8Bytes(value, field.Options.GetTypeInfo(field.PropertyType))
-                : throw new JsonException("It is nested too deeply.");
-            _ = JsonSerializer.Deserialize(json, reader.GetTypeInfo(field.PropertyType));
+            Risks[name] = risk;
         }
-        catch (Exception e) when (e is not OutOfMemoryException && _backReferences <= BackReferencesMax
-            && !(e is CycleException { Item: not null } && value is IEnumerable && _fieldDepth > 1))
-        {
-            _open.RemoveRange(depth, _open.Count - depth);
-            Notes.RemoveRange(noteCount, Notes.Count - noteCount);
-
-            // A parent is not part of the value. It lists an object that encloses this field.
-            var isParent = e is CycleException { Item: { } child } && value is not IEnumerable && IsOpen(child);
-            if (!isParent
-                && !(value is ICollection items && items.Cast<object?>().All(item => IsBehaviour(item?.GetType()))))
-            {
-                // Not its JSON, which may follow a clock and would then refuse a correct value now and then.
-                Note($"the field '{field.Name}' cannot be stored. Mark it [JsonIgnore]. {e.Message}", Summary(value));
-            }
-
-            return false;
-        }
-        finally
-        {
-            _fieldDepth--;
-        }
-
-        _field = json;
-        return Include(field, Encoding.UTF8.GetString(json));
     }
 
-    private bool Include(JsonPropertyInfo field, object? content)
-    {
-        if (_fieldDepth is 0)
-        {
-            Fields.Add((field.Name, content));
-        }
-
-        return true;
-    }
-
-    private bool LeaveOut(JsonPropertyInfo field)
-    {
-        Risks[field.Name] = JsonRisk.Computed;
-        return false;
-    }
-
-    private bool IsOpen(object value) => _open.Exists(open => ReferenceEquals(open.Value, value));
-
-    private bool IsBackReference(object value) =>
-        IsOpen(value)
-        && (++_backReferences <= BackReferencesMax ? true : throw new ArgumentException(
-            $"Expected at most {BackReferencesMax} fields that lead back to an enclosing object, found more, so the "
-            + "value was not stored. Mark them [JsonIgnore].", nameof(value)));
-
-    private void Note(string reason, string state = "")
+    private void Note(string reason, object? content = null)
     {
         if (!_open.Exists(open => open.IsComputed))
         {
-            Notes.Add((reason, state));
-        }
-    }
-
-    [SuppressMessage("Design", "CA1064", Justification = "The field that led here catches it.")]
-    private sealed class CycleException(object? item) : Exception("It contains a cycle.")
-    {
-        /// <summary>The object that was met again in a collection; null if a property led to it.</summary>
-        public object? Item => item;
-    }
-
-    /// <summary>Inserts what <see cref="TryWriteField"/> has just serialized.</summary>
-    private sealed class FieldConverter : JsonConverter<object>
-    {
-        public override object Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
-            throw new NotSupportedException("This contract only writes.");
-
-        public override void Write(Utf8JsonWriter writer, object value, JsonSerializerOptions options)
-        {
-            if (!options.WriteIndented)
-            {
-                writer.WriteRawValue(_current?._field, skipInputValidation: true);
-                return;
-            }
-
-            using var field = JsonDocument.Parse(_current?._field, new() { MaxDepth = options.MaxDepth });
-            field.WriteTo(writer);
+            Notes.Add((reason, content));
         }
     }
 

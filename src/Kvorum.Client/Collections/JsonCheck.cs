@@ -1,0 +1,99 @@
+using System.Collections;
+using System.Text.Json;
+
+namespace Kvorum.Client;
+
+/// <summary>Compares a value's recording with that of the copy read from its JSON.</summary>
+/// <remarks>It compares the members at risk in both JSON texts, and the notes of what the JSON lacks.</remarks>
+internal static class JsonCheck
+{
+    private const string Changed = "comes back changed. Give it a public setter or a constructor parameter, use a "
+        + "type that JSON restores, or mark it [JsonIgnore].";
+
+    /// <returns>The first loss, with a remedy; null if none was found, or the copy cannot be recorded.</returns>
+    public static string? FindLoss(JsonRecording value, Func<JsonRecording?> recordCopy)
+    {
+        var risks = value.Risks;
+        var isAtRisk = value.Notes.Count > 0 || risks.Values.Any(risk => risk is not JsonRisk.Computed);
+
+        // What also differs between two recordings of the copy changes by itself, as with the clock.
+        return isAtRisk && recordCopy() is { } copy && Differences(value, copy, risks) is [_, ..] losses
+            && recordCopy() is { } again
+            ? losses.Except(Differences(copy, again, risks)).FirstOrDefault()
+            : null;
+    }
+
+    private static List<string> Differences(JsonRecording one, JsonRecording other, Dictionary<string, JsonRisk> risks)
+    {
+        // Leaves are counted, so that neither escapes nor a hash table's order matter.
+        var counts = new Dictionary<(string Path, string Text), int>();
+        if (!one.Whole.AsSpan().SequenceEqual(other.Whole))
+        {
+            JsonDocumentOptions options = new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip };
+            using var first = JsonDocument.Parse(one.Whole, options);
+            using var second = JsonDocument.Parse(other.Whole, options);
+            Count(first.RootElement, "$", risks.GetValueOrDefault("$"), 1);
+            Count(second.RootElement, "$", risks.GetValueOrDefault("$"), -1);
+        }
+
+        // An object that both share, such as a logger, may be changed by other threads.
+        var shared = other.Notes.Select(note => note.Content).OfType<object>()
+            .ToHashSet(ReferenceEqualityComparer.Instance);
+        return
+        [
+            .. one.Notes.Where(note => note.Content is null || !shared.Contains(note.Content)).Select(Summarize)
+                .Except(other.Notes.Select(Summarize)).Select(note => note.Reason),
+            .. counts.Where(leaf => leaf.Value is not 0).Select(leaf => $"{leaf.Key.Path} {Changed}"),
+        ];
+
+        void Count(JsonElement json, string path, JsonRisk risk, int step)
+        {
+            var children = json.ValueKind switch
+            {
+                JsonValueKind.Object => json.EnumerateObject().Where(member => member.Name is not ("$id" or "$ref"))
+                    .Select(member => (member.Value, $".{member.Name}", risks.GetValueOrDefault(member.Name))),
+                JsonValueKind.Array => json.EnumerateArray()
+                    .Select((item, index) => (item, risk is JsonRisk.Order ? $"[{index}]" : "[*]", risk)),
+                _ => null,
+            };
+            if (risk is not JsonRisk.None)
+            {
+                var leaf = (path, $"{json.ValueKind} {(children is null ? json.ToString() : "")}");
+                counts[leaf] = counts.GetValueOrDefault(leaf) + step;
+            }
+
+            foreach (var (child, name, own) in children?.Where(child => child.Item3 is not JsonRisk.Computed) ?? [])
+            {
+                Count(child, path + name, own > risk ? own : risk, step);
+            }
+        }
+    }
+
+    private static (string Reason, string Summary) Summarize((string Reason, object? Content) note) =>
+        (note.Reason, Summary(note.Content, depth: 2));
+
+    /// <summary>Its items or public data. No getter runs, since one may have effects or follow a clock.</summary>
+    private static string Summary(object? value, int depth) => value switch
+    {
+        null or IConvertible or IFormattable => $"{value ?? "null"}",
+        _ when depth is 0 => $"{value.GetType()}",
+        ICollection items => string.Join(',', items.Cast<object?>().Select(item => Summary(item, depth - 1))),
+        _ => value.GetType() + string.Concat(JsonMembers.DataFieldsOf(value.GetType())
+            .Where(field => value is ValueType || field.IsPublic || field.Name[0] is '<')
+            .Select(field => $",{Summary(field.GetValue(value), depth - 1)}")),
+    };
+}
+
+/// <summary>What JSON may fail to restore in a member. If members share a name, the later constant applies.</summary>
+internal enum JsonRisk
+{
+    /// <summary>It has a public setter, which is trusted.</summary>
+    None,
+    Content,
+
+    /// <summary>JSON reverses a stack.</summary>
+    Order,
+
+    /// <summary>It follows from other members or from the clock, or is left out, and is not compared.</summary>
+    Computed,
+}

@@ -1,0 +1,109 @@
+using System.Collections;
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Kvorum.Client;
+
+/// <summary>Classifies a type's members by their declarations.</summary>
+internal static class JsonMembers
+{
+    private static readonly ConditionalWeakTable<Type, FieldInfo[]> DataFields = [];
+
+    /// <summary>The members that only the extended contract writes.</summary>
+    public static JsonPropertyInfo[] AddedTo(JsonTypeInfo type, JsonSerializerOptions given)
+    {
+        var known = given.TypeInfoResolver?.GetTypeInfo(type.Type, given)?.Properties ?? type.Properties;
+        return [.. type.Properties.Where(member => known.FirstOrDefault(one => one.Name == member.Name) is not { } own
+            || (given.IgnoreReadOnlyProperties && IsReadOnly(own) && !IsReadOnly(member)))];
+    }
+
+    /// <summary>Whether the options that ignore read-only members apply to it. They spare collections.</summary>
+    public static bool IsReadOnly(JsonPropertyInfo member) => member.Set is null
+        && (member.PropertyType == typeof(string) || !member.PropertyType.IsAssignableTo(typeof(IEnumerable)));
+
+    /// <summary>Whether it is marked as not serialized, and is no property that earlier releases read back.</summary>
+    public static bool IsLeftOut(JsonTypeInfo type, JsonPropertyInfo member, bool isAdded) =>
+        DeclarationOf(type, member) is { } declared
+        && (isAdded ? IsMarked(declared) : !IsRead(type, member, declared.Name) && IsMarked(type.Type, declared.Name));
+
+    public static JsonRisk RiskOf(JsonTypeInfo type, JsonPropertyInfo member, bool isAdded) =>
+        member.Set is null && !isAdded && !HoldsState(type, member) ? JsonRisk.Computed
+        : HasStack(member.PropertyType) ? JsonRisk.Order
+        : member.Set is null || isAdded || member.AttributeProvider is PropertyInfo { SetMethod.IsPublic: false }
+            ? JsonRisk.Content
+            : JsonRisk.None;
+
+    public static bool HasStack(Type? type) => typeof(IEnumerable).IsAssignableFrom(type)
+        && (type.Name is "Stack`1" or "ConcurrentStack`1" or "ImmutableStack`1" or "IImmutableStack`1"
+            || HasStack(type.GetElementType()) || type.GenericTypeArguments.Any(HasStack));
+
+    /// <summary>A delegate, token, task, lock, timer or handle has no meaning in another process.</summary>
+    public static bool IsBehaviour(Type? type) => type is { IsEnum: false }
+        && (type == typeof(Delegate) || type == typeof(IntPtr) || type == typeof(Stopwatch)
+            || type.Namespace is "System.Threading" or "System.Threading.Tasks" || IsBehaviour(type.BaseType));
+
+    public static FieldInfo[] DataFieldsOf(Type type) => DataFields.GetValue(type, _ =>
+        [.. DeclaredBy(type).OfType<FieldInfo>()
+            .Where(field => !IsBehaviour(field.FieldType) && !IsMarked(type, field.Name))]);
+
+    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "A struct needs no constructor.")]
+    public static object? DefaultOf(Type type) => type.IsValueType && Nullable.GetUnderlyingType(type) is null
+        ? RuntimeHelpers.GetUninitializedObject(type)
+        : null;
+
+    /// <summary>Whether a read may set it, fill it, or pass it to a constructor.</summary>
+    private static bool IsRead(JsonTypeInfo type, JsonPropertyInfo member, string name) =>
+        member.Set is not null || member.IsExtensionData
+        || (member.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling
+            ?? type.Options.PreferredObjectCreationHandling) is JsonObjectCreationHandling.Populate
+        || (type.CreateObject is null && DeclaredBy(type.Type).OfType<ConstructorInfo>()
+            .SelectMany(one => one.GetParameters()).Any(parameter => AreRelated(parameter.Name, name)));
+
+    /// <summary>
+    /// A get-only property may show a field of its name, a private object of its type, or a private number of a type
+    /// in which JSON sets nothing. An interface's fields are unknown, and under native AOT so are some others.
+    /// </summary>
+    private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
+    {
+        var (name, shown) = (DeclarationOf(type, property)?.Name, property.PropertyType);
+        var isObject = !shown.IsValueType && shown != typeof(string) && shown != typeof(object);
+        var setsNothing = type.CreateObject is not null && type.Properties.All(one => one.Set is null);
+        return type.Type.IsAbstract || (isObject && !RuntimeFeature.IsDynamicCodeSupported)
+            || DataFieldsOf(type.Type).Any(field => AreRelated(name, field.Name) || (!field.IsPublic
+                && field.Name[0] is not '<'
+                && (field.FieldType.IsValueType ? setsNothing : isObject && field.FieldType.IsAssignableTo(shown))));
+    }
+
+    /// <summary>On .NET 8, generated metadata does not name its members.</summary>
+    private static MemberInfo? DeclarationOf(JsonTypeInfo type, JsonPropertyInfo member) =>
+        member.AttributeProvider as MemberInfo ?? DeclaredBy(type.Type).FirstOrDefault(one =>
+            one is FieldInfo { IsPublic: true } or PropertyInfo
+            && member.Name == (one.GetCustomAttribute<JsonPropertyNameAttribute>()?.Name
+                ?? type.Options.PropertyNamingPolicy?.ConvertName(one.Name) ?? one.Name));
+
+    private static bool IsMarked(Type type, string name) =>
+        DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
+
+    /// <summary>By name, which also finds the attribute of Json.NET.</summary>
+    private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
+        mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always
+        : mark is NonSerializedAttribute || mark.GetType().Name
+            is "IgnoreDataMemberAttribute" or "XmlIgnoreAttribute" or "JsonIgnoreAttribute");
+
+    /// <summary>A property's field is <c>_name</c>, <c>m_name</c> or <c>&lt;Name&gt;…</c>.</summary>
+    private static bool AreRelated(string? one, string other) =>
+        string.Equals(Stem(one), Stem(other), StringComparison.OrdinalIgnoreCase);
+
+    private static string? Stem(string? name) =>
+        (name is ['m', '_', .. var rest] ? rest : name)?.TrimStart('<', '_').Split('>')[0];
+
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Without metadata, the value is accepted.")]
+    private static IEnumerable<MemberInfo> DeclaredBy(Type? type) => type is null ? [] : type
+        .GetMembers(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly)
+        .Concat(DeclaredBy(type.BaseType));
+}

@@ -1,0 +1,160 @@
+using System.Collections;
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Kvorum.Client;
+
+// The public fields that the caller's contract lacks. Release 0.3 ignored them, so none may fail the serialization.
+internal sealed partial class JsonRecording
+{
+    /// <summary>The paths through a densely linked graph are too many to follow.</summary>
+    private const int BackReferencesMax = 100_000;
+
+    /// <summary>The outermost fields: their names by offset in <see cref="Whole"/>, and their JSON.</summary>
+    private readonly Dictionary<long, string> _starts = [];
+    private readonly List<(string Name, string Json)> _fields = [];
+
+    private Utf8JsonWriter? _output;
+    private byte[]? _field;
+    private int _fieldDepth;
+    private int _backReferences;
+
+    /// <summary>The JSON as the caller's contract writes it. Without fields, it is the same array.</summary>
+    public byte[] Plain { get; private set; } = [];
+
+    /// <summary>Whether the copy's fields are the same. One that was left out here may be null there.</summary>
+    public bool HasFieldsOf(JsonRecording copy)
+    {
+        return _fields.Where(Counts).SequenceEqual(copy._fields.Where(Counts));
+
+        bool Counts((string Name, string Json) field) =>
+            field.Json is not "null" || Risks.GetValueOrDefault(field.Name) is not JsonRisk.Computed;
+    }
+
+    private static void Guard(JsonTypeInfo type, JsonPropertyInfo field)
+    {
+        var (options, own, none) = (type.Options, field.ShouldSerialize, JsonMembers.DefaultOf(field.PropertyType));
+        var hasConverter = field.CustomConverter is not null
+            || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
+
+        // These settings apply only while the serializer writes the field as a part of its owner.
+        var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
+            && type.NumberHandling is null && options.ReferenceHandler is null;
+        if (isApart)
+        {
+            field.CustomConverter = new WritingConverter<object>((writer, _) => _current?.Insert(writer));
+            field.ObjectCreationHandling = null;
+        }
+
+        field.ShouldSerialize = (owner, value) => _current is { } now && (own?.Invoke(owner, value) ?? IsWanted(value))
+            && now.Mark(field.Name, isWritten: value is null
+                || ((hasConverter || !IsBehaviour(value)) && (!isApart || now.TryWrite(field, value))));
+
+        // ShouldSerialize overrides these options.
+        bool IsWanted(object? value) => !(options.IgnoreReadOnlyFields && JsonMembers.IsReadOnly(field))
+            && (options.DefaultIgnoreCondition is JsonIgnoreCondition.Never
+                || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
+    }
+
+    private static bool IsBehaviour(object value) => JsonMembers.IsBehaviour(value.GetType())
+        || (value is ICollection { Count: > 0 } && value.GetType() is var type
+            && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
+
+    private bool Mark(string name, bool isWritten)
+    {
+        Raise(name, isWritten ? JsonRisk.None : JsonRisk.Computed);
+        if (isWritten && _fieldDepth is 0 && _output is not null)
+        {
+            _starts[_output.BytesCommitted + _output.BytesPending] = name;
+        }
+
+        return isWritten;
+    }
+
+    /// <summary>Serializes a field by itself, so that it can be left out without writing anything else again.</summary>
+    private bool TryWrite(JsonPropertyInfo field, object value)
+    {
+        var (depth, noteCount, isNested, isRepeated) = (_open.Count, Notes.Count, _fieldDepth++ > 0, _isRepeated);
+        try
+        {
+            var type = field.Options.GetTypeInfo(field.PropertyType);
+            _field = IsBackReference(value) ? null
+                : _backReferences > BackReferencesMax ? throw new JsonException("Too many fields lead back.")
+                : depth > Math.Max(field.Options.MaxDepth, 64) ? throw new JsonException("It is nested too deeply.")
+                : type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
+                    and { PolymorphismOptions: null } ? throw new JsonException("JSON cannot create its type.")
+                : JsonSerializer.SerializeToUtf8Bytes(value, type);
+
+            // A sequence that a property has consumed must not replace that property's items.
+            return _field is not null && !(isRepeated && _field is [(byte)'[', (byte)']']);
+        }
+        catch (Exception e) when (e is not OutOfMemoryException
+            && !(e is CycleException { Item: not null } && value is IEnumerable && isNested))
+        {
+            _open.RemoveRange(depth, _open.Count - depth);
+            Notes.RemoveRange(noteCount, Notes.Count - noteCount);
+
+            // A parent is not part of the value. It lists an object that encloses this field.
+            if (!(e is CycleException cycle && value is not IEnumerable && IsOpen(cycle.Item)))
+            {
+                Note($"the field '{field.Name}' cannot be stored. Mark it [JsonIgnore]. {e.Message}", value);
+            }
+
+            return false;
+        }
+        finally
+        {
+            _fieldDepth--;
+        }
+    }
+
+    private void Insert(Utf8JsonWriter writer)
+    {
+        if (!writer.Options.Indented)
+        {
+            writer.WriteRawValue(_field, skipInputValidation: true);
+            return;
+        }
+
+        using var field = JsonDocument.Parse(_field, new() { MaxDepth = int.MaxValue });
+        field.WriteTo(writer);
+    }
+
+    private byte[] CutFields()
+    {
+        var plain = new List<byte>(Whole.Length);
+        var json = new Utf8JsonReader(
+            Whole, new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip });
+        for (var start = 0; json.Read(); start = (int)json.BytesConsumed)
+        {
+            var end = (int)json.BytesConsumed;
+            if (json.TokenType is JsonTokenType.PropertyName && _starts.TryGetValue(start, out var name)
+                && json.ValueTextEquals(name))
+            {
+                json.Skip();
+                _fields.Add((name, Encoding.UTF8.GetString(Whole, end, (int)json.BytesConsumed - end).Trim()));
+                continue;
+            }
+
+            // A token includes the separator before it, which an object's first one has not.
+            var separator = json.TokenType is JsonTokenType.EndObject ? " \t\r\n"u8 : ","u8;
+            plain.AddRange(Whole.AsSpan(start..end).TrimStart(plain is [.., (byte)'{'] ? separator : []));
+        }
+
+        return _fields.Count is 0 ? Whole : [.. plain];
+    }
+
+    private bool IsOpen(object? value) => _open.Exists(open => ReferenceEquals(open.Value, value));
+
+    private bool IsBackReference(object value) => IsOpen(value) && ++_backReferences > 0;
+
+    [SuppressMessage("Design", "CA1064", Justification = "The field that led here catches it.")]
+    private sealed class CycleException(object? item) : Exception("It contains a cycle.")
+    {
+        /// <summary>The object that was met again in a collection; null if a property led to it.</summary>
+        public object? Item => item;
+    }
+}

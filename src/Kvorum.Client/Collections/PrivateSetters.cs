@@ -1,0 +1,69 @@
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Kvorum.Client;
+
+/// <summary>Calls a non-public setter only where a read without it does not restore the value.</summary>
+internal static class PrivateSetters
+{
+    /// <summary>Whether the running read makes a call, given a test of its result. Without it, all are made.</summary>
+    [ThreadStatic]
+    private static Func<Func<bool>, bool>? _isNeeded;
+
+    public static void AddTo(JsonPropertyInfo property)
+    {
+        if (property is { Get: { } get, Set: null, AttributeProvider: PropertyInfo { SetMethod: { } setter } })
+        {
+            property.Set = (target, value) =>
+            {
+                if (_isNeeded?.Invoke(() => AreEqual(property, get(target), value)) ?? true)
+                {
+                    setter.Invoke(target, BindingFlags.DoNotWrapExceptions, binder: null, [value], culture: null);
+                }
+            };
+        }
+    }
+
+    public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
+    {
+        // Calls are known by their order, which is the same in every pass.
+        var (outer, calls, needed) = (_isNeeded, new List<Func<bool>>(), new HashSet<int>());
+        _isNeeded = isRestored =>
+        {
+            calls.Add(isRestored);
+            return needed.Contains(calls.Count - 1);
+        };
+        try
+        {
+            while (true)
+            {
+                var (value, count) = (JsonSerializer.Deserialize(json, type), needed.Count);
+                needed.UnionWith(Enumerable.Range(0, calls.Count).Where(i => !needed.Contains(i) && !calls[i]()));
+                if (needed.Count == count)
+                {
+                    return value;
+                }
+
+                calls.Clear();
+            }
+        }
+        catch (Exception) when (calls.Count > 0)
+        {
+            _isNeeded = null; // The type's own code may depend on a skipped value.
+            return JsonSerializer.Deserialize(json, type);
+        }
+        finally
+        {
+            _isNeeded = outer;
+        }
+    }
+
+    private static bool AreEqual(JsonPropertyInfo property, object? one, object? other)
+    {
+        var type = property.Options.GetTypeInfo(property.PropertyType);
+        return property.CustomConverter is null
+            ? JsonSerializer.Serialize(one, type) == JsonSerializer.Serialize(other, type)
+            : Equals(one, other);
+    }
+}
