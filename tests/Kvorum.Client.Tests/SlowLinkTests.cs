@@ -157,6 +157,31 @@ public sealed class SlowLinkTests : IDisposable
     }
 
     [Fact]
+    public async Task A_refresh_ends_if_a_change_always_breaks_off()
+    {
+        await using var copy = await OpenAsync("slow/event", RefreshPolicy.Frozen);
+        await FillAsync("slow/event", 1);
+        _link.OnCarried = bytes =>
+        {
+            OnCarried(bytes);
+            if (_bytes % 500_000 < bytes && _bytes > bytes)
+            {
+                _link.Reset();
+            }
+        };
+
+        var failure = await Assert.ThrowsAsync<KvorumUnavailableException>(
+            () => copy.RefreshAsync().WaitAsync(2 * Wait.Usual));
+
+        Assert.Contains("did not reach revision", failure.Message, StringComparison.Ordinal);
+        _link.OnCarried = OnCarried;
+        await FillAsync("slow/event", 3);
+        await copy.RefreshAsync();
+        Assert.Equal(3, copy.Count);
+        await _near.DeleteAsync(KeyRange.Prefix("slow/event/"));
+    }
+
+    [Fact]
     public async Task Following_a_list_outlasts_compactions_that_come_faster_than_its_pages()
     {
         var list = new DistributedList<int>(_near, "slow/list");

@@ -12,7 +12,7 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     public const int PartBytes = 16 * 1024;
 
     /// <summary>Later transfers use up time, or a message that always breaks off would be repeated for ever.</summary>
-    private const int RepeatedTransfersMax = 2;
+    public const int RepeatedTransfersMax = 2;
 
     private readonly long _beganAt = time.GetTimestamp();
     private readonly object _lock = new();

@@ -42,6 +42,12 @@ internal sealed class DictionaryCopy<TValue>
     private int _leftInARow;
     private int _failedReads;
 
+    /// <summary>Since the copy last changed, how often a watch broke while it received a large change.</summary>
+    private int _brokenTransfers;
+
+    /// <summary>A part of a large change has arrived, but not the whole.</summary>
+    private volatile bool _isReceiving;
+
     /// <summary>When entries or changes last arrived, or a part of a large one.</summary>
     private long _receivedAt;
 
@@ -92,6 +98,7 @@ internal sealed class DictionaryCopy<TValue>
     public async Task FollowAsync(CancellationToken stop)
     {
         Activity.Current = null; // This outlives the trace that opened the dictionary.
+        ForgetTransfers();
         var isLost = false;
         (long Revision, Type Error)? warned = null;
         while (!stop.IsCancellationRequested)
@@ -135,7 +142,7 @@ internal sealed class DictionaryCopy<TValue>
     /// at another node.
     /// </summary>
     /// <param name="isTold">The revision changed the dictionary, so the watch tells of it without being asked.</param>
-    /// <param name="limit">How long to wait while no data arrives, or in all once a reload has failed.</param>
+    /// <param name="limit">How long to wait while no data arrives, or in all if transfers are failing.</param>
     /// <returns>False when it did not come there in time, or changes no more.</returns>
     public async Task<bool> ReachAsync(long revision, bool isTold, TimeSpan limit, CancellationToken cancel)
     {
@@ -145,8 +152,9 @@ internal sealed class DictionaryCopy<TValue>
         var pause = isTold ? TellingPause : FirstAskPause;
         while (!reached.IsCompleted)
         {
-            // Data is no sign of progress if reloads fail: they are repeated without end.
-            var hasFailed = Volatile.Read(ref _failedReads) != failedReads;
+            // Data is no sign of progress if reloads fail or a change keeps breaking off: both repeat without end.
+            var hasFailed = Volatile.Read(ref _failedReads) != failedReads
+                || Volatile.Read(ref _brokenTransfers) > CallClock.RepeatedTransfersMax;
             if ((hasFailed ? Time.GetElapsedTime(began) : SilenceSince(began)) >= limit)
             {
                 return false;
@@ -231,6 +239,12 @@ internal sealed class DictionaryCopy<TValue>
 
     private void OnData() => Volatile.Write(ref _receivedAt, Time.GetTimestamp());
 
+    private void ForgetTransfers()
+    {
+        _isReceiving = false;
+        Volatile.Write(ref _brokenTransfers, 0);
+    }
+
     private TimeSpan SilenceSince(long start) => Time.GetElapsedTime(Math.Max(start, Volatile.Read(ref _receivedAt)));
 
     private async Task ReadOnceAsync(CancellationToken cancel)
@@ -263,7 +277,11 @@ internal sealed class DictionaryCopy<TValue>
             FromRevision = _picture.Revision + 1,
             TellsProgress = true,
             Replaced = _picture.Replaced,
-            OnData = OnData,
+            OnData = () =>
+            {
+                _isReceiving = true;
+                OnData();
+            },
         };
         using var connection = new Connection(_client.Watch(_codec.Range, options), stop);
         _connection = connection;
@@ -290,6 +308,12 @@ internal sealed class DictionaryCopy<TValue>
 
     private void Take(KeyChanges told)
     {
+        if (told.Changes.Count == 0 && _isReceiving)
+        {
+            _isReceiving = false; // Only a new stream reports progress in the middle of a change.
+            Interlocked.Increment(ref _brokenTransfers);
+        }
+
         if (told.Revision <= _picture.Revision)
         {
             return; // A node that is behind tells how far it is.
@@ -325,6 +349,7 @@ internal sealed class DictionaryCopy<TValue>
             }
         }
 
+        ForgetTransfers();
         _waiters.Reached(revision, _picture.Replaced);
         foreach (var problem in update.Problems.Take(ProblemsLoggedMax))
         {
