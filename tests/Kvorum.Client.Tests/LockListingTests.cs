@@ -117,6 +117,8 @@ public sealed class LockListingTests(ClusterFixture nodes)
         await RunAsync(0, "requeue", "letters/jobs", "--all");
         Assert.Equal(2, await jobs.CountAsync());
         Assert.Empty(await jobs.ReadDeadLettersAsync().ToListAsync());
+        Assert.DoesNotContain("does not exist", await RunAsync(0, "list", "letters/jobs"), StringComparison.Ordinal);
+        Assert.Contains("does not exist", await RunAsync(0, "list", "letters/job"), StringComparison.Ordinal);
 
         async Task<string> RunAsync(int exitCode, params string[] words)
         {
@@ -124,7 +126,7 @@ public sealed class LockListingTests(ClusterFixture nodes)
                 KvorumProcess.Binary, ["dead-letters", .. words, "--endpoints", nodes.Cluster.Nodes[0].ClientUrl],
                 new Dictionary<string, string>());
             Assert.Equal(exitCode, await command.WaitForExitAsync(Wait.Usual));
-            return command.Output;
+            return command.Output + command.Errors;
         }
     }
 

@@ -39,7 +39,11 @@ internal static class DeadLettersCommand
             }
 
             Print(parsed.Format(), keys, letters.Take(shown), hasMore: letters.Count > shown);
-            if (letters.Count > shown)
+            if (letters.Count == 0)
+            {
+                await WarnIfUnknownAsync(cluster, parsed.GetRequiredValue(name), cancel).ConfigureAwait(false);
+            }
+            else if (letters.Count > shown)
             {
                 var remedy = shown < LimitMax ? "Raise --limit." : "'kvorum ls' lists all keys under NAME/dead/.";
                 await Console.Error.WriteLineAsync($"Incomplete: the queue has more dead letters. {remedy}")
@@ -79,11 +83,37 @@ internal static class DeadLettersCommand
                 parsed.Format(),
                 $"Dead letters requeued: {requeued}" + (gone == 0 ? "" : $"; already requeued or deleted: {gone}"),
                 new() { ["requeued"] = requeued, ["gone"] = gone });
+            if (requeued + gone == 0)
+            {
+                await WarnIfUnknownAsync(cluster, parsed.GetRequiredValue(name), cancel).ConfigureAwait(false);
+            }
+
             return ExitCode.Done;
         });
     }
 
     private static Argument<string> Name() => new("NAME") { Description = "The queue, as 'kvorum queues' shows it." };
+
+    /// <summary>No error, because a queue that was drained has no keys either.</summary>
+    private static async Task WarnIfUnknownAsync(KvorumClient cluster, string name, CancellationToken cancel)
+    {
+        try
+        {
+            var any = new ListOptions { Limit = 1, IsKeysOnly = true, SkipsCount = true };
+            var items = await cluster.ListAsync(KeyRange.Prefix(new QueueKeys(name).Items), any, cancel)
+                .ConfigureAwait(false);
+            if (items.Items.Count == 0)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"The queue {TypedText.Quote(name)} is empty or does not exist. 'kvorum queues' lists the others.")
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (KvorumRefusedException e) when (e.IsAccessError)
+        {
+            // The user may read only the dead letters.
+        }
+    }
 
     /// <summary>Page by page, because the requeues may outlast the history. Items that die again are left.</summary>
     private static async IAsyncEnumerable<Bytes> AllAsync(
@@ -175,7 +205,7 @@ internal static class DeadLettersCommand
         }
         else if (letters.Count == 0)
         {
-            Console.WriteLine("The queue has no dead letters.");
+            Console.WriteLine("No dead letters.");
         }
         else
         {
