@@ -168,13 +168,19 @@ internal sealed class Endpoint : IDisposable
     /// <summary>Opens a call that lasts; its messages are written to <paramref name="requests"/>.</summary>
     /// <exception cref="HttpRequestException">There is no connection.</exception>
     public async Task<HttpResponseMessage> OpenAsync(
-        string path, HttpContent requests, string? authorization, CancellationToken cancel)
+        string path, HttpContent requests, string? authorization, CancellationToken cancel,
+        (string Key, string Value)? metadata = null)
     {
         // The ping interval is fixed per connection, so it must be known before a stream picks one.
         await IdentifyAsync(cancel).ConfigureAwait(false);
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
         request.Headers.TryAddWithoutValidation(KvorumMetadata.Hints, "2");
+        if (metadata is var (key, value))
+        {
+            request.Headers.TryAddWithoutValidation(key, value);
+        }
+
         return await CallAsync(request, authorization, cancel).ConfigureAwait(false);
     }
 

@@ -1,5 +1,9 @@
 namespace Kvorum.Client;
 
+/// <summary>An item came or came back, or else was taken, delayed or removed.</summary>
+/// <param name="Marker">The key that would reserve it.</param>
+internal readonly record struct ItemChange(Bytes Marker, long Revision, bool IsFree);
+
 /// <summary>The keys of a queue (docs/formats.md).</summary>
 internal sealed class QueueKeys(string name)
 {
@@ -35,6 +39,17 @@ internal sealed class QueueKeys(string name)
     public KeyRange MarkersOf(KeyRange items) => KeyRange.Between(
         MarkerOf(items.From),
         items.End.Span.StartsWith(Items.Span) ? MarkerOf(items.End) : KeyRange.Prefix(Taken).End);
+
+    /// <summary>What the events of whole revisions mean for the items, in the order in which to apply it.</summary>
+    public IEnumerable<ItemChange> ChangesOf(IEnumerable<(Bytes Key, long Revision, bool IsDelete)> events) =>
+        from change in events
+        let isItem = change.Key.Span.StartsWith(Items.Span)
+        where isItem || change.Key.Span.StartsWith(Taken.Span)
+        let isFree = isItem != change.IsDelete
+
+        // An item that is written with its marker is not free, and a marker that ends with its item frees none.
+        orderby change.Revision, isFree descending
+        select new ItemChange(isItem ? MarkerOf(change.Key) : change.Key, change.Revision, isFree);
 
     /// <summary>True while nobody has taken, changed or removed the item since it was read.</summary>
     public Transaction IfFree(KeyValue item) =>

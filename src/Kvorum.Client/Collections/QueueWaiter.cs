@@ -1,8 +1,9 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// The waits of one idle call. It has one watcher and stores nothing. Once it has lost a race, it gives the others a
-/// random head start, and does not look for an item that it sees them take meanwhile.
+/// The waits of one idle call. It has one watcher and stores nothing. A node ends that watch when it is this call's
+/// turn. etcd and releases up to 0.4 send every change instead: once the call has lost a race, it then gives the others
+/// a random head start, and does not look for an item that it sees them take meanwhile.
 /// </summary>
 internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
 {
@@ -26,7 +27,7 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
         var free = new HashSet<Bytes>();
         try
         {
-            var options = new WatchOptions { FromRevision = front.Revision + 1 };
+            var options = new WatchOptions { FromRevision = front.Revision + 1, IsIdleConsumer = true };
             _hasRaced |= await client.ForChangeAsync(keys.Watched, options, IsDue, end.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
@@ -42,7 +43,11 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
         bool IsDue(KeyChanges told)
         {
             var hadFree = free.Count > 0;
-            Track(free, told.Changes);
+            foreach (var change in keys.ChangesOf(told.Changes.Select(one => (one.Key, one.Revision, one.IsDelete))))
+            {
+                _ = change.IsFree ? free.Add(change.Marker) : free.Remove(change.Marker);
+            }
+
             if (_hasRaced && hadFree != free.Count > 0)
             {
                 backoff.CancelAfter(hadFree ? Timeout.InfiniteTimeSpan : BackoffMax * Random.Shared.NextDouble());
@@ -50,22 +55,5 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
 
             return !_hasRaced && free.Count > 0;
         }
-    }
-
-    /// <param name="free">The markers that would reserve the items that came, or came back, and are still free.</param>
-    private void Track(HashSet<Bytes> free, IReadOnlyList<KeyChange> changes)
-    {
-        // An item that is written with its marker is not free, and a marker that ends with its item frees none.
-        foreach (var revision in changes.GroupBy(change => change.Revision))
-        {
-            var frees = revision.Where(change => IsItem(change) || change.Key.Span.StartsWith(keys.Taken.Span))
-                .ToLookup(
-                    change => IsItem(change) != change.IsDelete,
-                    change => IsItem(change) ? keys.MarkerOf(change.Key) : change.Key);
-            free.UnionWith(frees[true]);
-            free.ExceptWith(frees[false]);
-        }
-
-        bool IsItem(KeyChange change) => change.Key.Span.StartsWith(keys.Items.Span);
     }
 }

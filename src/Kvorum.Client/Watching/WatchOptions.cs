@@ -27,6 +27,9 @@ public sealed record WatchOptions
     /// <summary>The history that <see cref="FromRevision"/> belongs to; null for the current one.</summary>
     internal CancellationToken? Replaced { get; init; }
 
+    /// <summary>A node may send no events, and end the watch as compacted when the queue has a free item.</summary>
+    internal bool IsIdleConsumer { get; init; }
+
     /// <summary>Is told of each part of a large message.</summary>
     internal Action? OnData { get; init; }
 }

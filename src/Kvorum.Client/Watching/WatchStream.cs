@@ -9,6 +9,7 @@ internal sealed class WatchStream : IDisposable
     private readonly Endpoint _endpoint;
     private readonly TimeProvider _time;
     private readonly Action? _onData;
+    private readonly (string Key, string Value)? _metadata;
     private readonly MessageBody _requests = new();
     private readonly CancellationToken _cancel;
     private readonly CancellationTokenSource _end;
@@ -17,11 +18,12 @@ internal sealed class WatchStream : IDisposable
     private V3.WatchResponse? _first;
     private int _isAsking;
 
-    public WatchStream(Endpoint endpoint, TimeProvider time, Action? onData, CancellationToken cancel)
+    public WatchStream(Endpoint endpoint, TimeProvider time, WatchOptions options, CancellationToken cancel)
     {
         _endpoint = endpoint;
         _time = time;
-        _onData = endpoint.OnLargeData + onData;
+        _onData = endpoint.OnLargeData + options.OnData;
+        _metadata = options.IsIdleConsumer ? (KvorumMetadata.IdleConsumer, "true") : null;
         _cancel = cancel;
         _end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
     }
@@ -43,7 +45,7 @@ internal sealed class WatchStream : IDisposable
             {
                 // The request is awaited to its end: a response that nobody disposes keeps its watch on the node.
                 var asked = _requests.WriteAsync(request, _end.Token).MayBeAbandoned();
-                _response = await _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, token, _end.Token)
+                _response = await _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, token, _end.Token, _metadata)
                     .ConfigureAwait(false);
                 await asked.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // The response tells a failure.
                 var stream = await _response.Content.ReadAsStreamAsync(_end.Token).ConfigureAwait(false);

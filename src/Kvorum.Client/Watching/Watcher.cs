@@ -70,7 +70,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             ObjectDisposedException.ThrowIf(_caller.Closing.IsCancellationRequested, typeof(KvorumClient));
             var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
             var endpoint = endpoints[place % endpoints.Length];
-            using var stream = new WatchStream(endpoint, _caller.Time, _options.OnData, end.Token);
+            using var stream = new WatchStream(endpoint, _caller.Time, _options, end.Token);
             _parts.Clear(); // The next node begins the revision anew.
             while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } told)
             {
@@ -322,7 +322,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             RangeEnd = Messages.ToPb(_range.End),
             StartRevision = Revision < 0 ? 0 : Revision + 1,
             PrevKv = _options.WithPrevious,
-            ProgressNotify = true,
+            ProgressNotify = !_options.IsIdleConsumer, // It must not resume behind events that were withheld.
             Fragment = true,
         };
         if (_options.SkipsPuts)

@@ -22,6 +22,12 @@ public static class KvorumMetadata
     /// </summary>
     public const string Ttl = "kvorum-ttl";
 
+    /// <summary>
+    /// "true" on the watch of a queue's idle consumer: it gets no events, and ends as compacted when the consumer
+    /// should read the queue again. A server without this feature sends the events.
+    /// </summary>
+    public const string IdleConsumer = "kvorum-idle-consumer";
+
     /// <summary>Asks for <see cref="Leader"/>, <see cref="Incarnations"/> and <see cref="Migrated"/>.</summary>
     /// <remarks>"2" from a client that sends <see cref="SkipCount"/> with every page of a scan, else "1".</remarks>
     public const string Hints = "kvorum-hints";

@@ -12,6 +12,8 @@ internal sealed class EtcdNode(ServerContext context)
 
     public ServerContext Context { get; } = context;
 
+    public IdleConsumers IdleConsumers { get; } = new(context);
+
     public NodeStatus Status => Context.Status;
 
     public long Revision => Context.Gate.Revision;

@@ -34,6 +34,23 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     public long ToldRevision { get; set; } =
         create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
 
+    /// <summary>Set for one of the <see cref="IdleConsumers"/>.</summary>
+    public Action? LeaveLine { get; set; }
+
+    /// <param name="isSilent">It gets no events.</param>
+    public static WatchOptions OptionsOf(V3.WatchCreateRequest create, ReadOnlyMemory<byte> key, bool isSilent) =>
+        new(key, create.RangeEnd.Memory, create.StartRevision)
+        {
+            SkipsPuts = isSilent || create.Filters.Contains(V3.WatchCreateRequest.Types.FilterType.Noput),
+            SkipsDeletes = isSilent || create.Filters.Contains(V3.WatchCreateRequest.Types.FilterType.Nodelete),
+        };
+
+    public void Close()
+    {
+        LeaveLine?.Invoke();
+        Watcher.Dispose();
+    }
+
     /// <summary>
     /// Clients resume after the last reported revision, so reporting this one would replay events before the start.
     /// etcd also withholds the revision just before the start; that one is harmless, and live collections wait for it.

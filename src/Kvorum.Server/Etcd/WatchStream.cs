@@ -15,6 +15,7 @@ internal sealed class WatchStream : IDisposable
     private const string DuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
     private const string EmptyRange = "mvcc: watcher range is empty";
     private const string CompactedReason = "etcdserver: mvcc: required revision has been compacted";
+    private const string ReadQueueAgain = "kvorum: the queue may have a free item; read it again";
     private const string TooMany = "kvorum: too many watchers on one stream";
     private const string NoMemory = "kvorum: too many watchers for this node's memory; retry later";
     private const string RevisionTooLarge = "kvorum: the events of one revision exceed this node's memory budget";
@@ -28,7 +29,7 @@ internal sealed class WatchStream : IDisposable
     private readonly WatchWriter _responses;
 
     /// <summary>
-    /// Requests of the caller, watchers with something to take (each is in it at most once), and ticks.
+    /// Requests of the caller, watchers with something to take (each at most once), a consumer's turn, and ticks.
     /// </summary>
     private readonly Channel<object> _work =
         Channel.CreateUnbounded<object>(new UnboundedChannelOptions { SingleReader = true });
@@ -117,7 +118,7 @@ internal sealed class WatchStream : IDisposable
         _progressRetry?.Dispose();
         foreach (var watcher in _watchers.Values)
         {
-            watcher.Watcher.Dispose();
+            watcher.Close();
         }
 
         _watchers.Clear();
@@ -205,6 +206,9 @@ internal sealed class WatchStream : IDisposable
                 var owner = (StreamWatcher)watcher.Owner!; // Set before the watcher is queued.
                 await SendEventsAsync(owner, cancel).ConfigureAwait(false);
                 break;
+            case StreamWatcher consumer when _watchers.GetValueOrDefault(consumer.Id) == consumer:
+                End(consumer, Math.Max(1, _node.Revision), ReadQueueAgain);
+                break;
             case V3.WatchRequest request:
                 _room.Release();
                 await HandleAsync(request).ConfigureAwait(false);
@@ -255,13 +259,8 @@ internal sealed class WatchStream : IDisposable
         }
 
         var id = create.WatchId != 0 ? create.WatchId : NextId();
-        var watcher = _call.Watch(
-            new WatchOptions(key, end, create.StartRevision)
-            {
-                SkipsPuts = create.Filters.Contains(V3.WatchCreateRequest.Types.FilterType.Noput),
-                SkipsDeletes = create.Filters.Contains(V3.WatchCreateRequest.Types.FilterType.Nodelete),
-            },
-            OnReady);
+        var queue = _watchers.Count == 0 ? IdleConsumers.QueueOf(_call, key, end) : null;
+        var watcher = _call.Watch(StreamWatcher.OptionsOf(create, key, isSilent: queue is not null), OnReady);
         var made = new StreamWatcher(id, watcher, create) { ToldAt = _node.Context.Time.GetTimestamp() };
         _watchers.Add(id, made);
         _lagging++;
@@ -273,6 +272,7 @@ internal sealed class WatchStream : IDisposable
             Created = true,
         });
         watcher.Owner = made;
+        made.LeaveLine = queue is null ? null : _node.IdleConsumers.Join(_call, queue, made, _work.Writer);
         _work.Writer.TryWrite(watcher);
         if (create.ProgressNotify && _ticker is null)
         {
@@ -412,7 +412,7 @@ internal sealed class WatchStream : IDisposable
         _watchers.Remove(watcher.Id);
         _call.RemoveWatcher();
         _call.Memory.ReleaseKept(watcher.Watcher.Options.Key.Length + watcher.Watcher.Options.RangeEnd.Length);
-        watcher.Watcher.Dispose();
+        watcher.Close();
         _lagging -= watcher.IsCurrent ? 0 : 1;
     }
 

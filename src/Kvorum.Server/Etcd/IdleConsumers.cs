@@ -1,0 +1,147 @@
+using System.Collections.Concurrent;
+using System.Text;
+using System.Threading.Channels;
+using Kvorum.Kv;
+using Kvorum.Node;
+using Kvorum.Protocol.Grpc;
+using Kvorum.Server.Grpc;
+using Bytes = Kvorum.Client.Bytes;
+using QueueKeys = Kvorum.Client.QueueKeys;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>
+/// Watches each queue once for all its idle consumers on this node, so that they do not all receive every item and race
+/// for it (<see cref="KvorumMetadata.IdleConsumer"/>). Thread-safe.
+/// </summary>
+internal sealed class IdleConsumers(ServerContext context)
+{
+    /// <summary>A queue with a longer name gets an ordinary watch, whose keys the memory budget counts.</summary>
+    public const int NameBytesMax = 512;
+
+    /// <summary>Between two calls of <see cref="ConsumerLine{T}.WakeMore"/>.</summary>
+    private static readonly TimeSpan WakeInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Each user has its own, so that nobody can take the turns of another user's consumers.</summary>
+    private readonly ConcurrentDictionary<(string? User, Bytes Items), SharedWatch> _watches = new();
+
+    /// <returns>The queue for which this watch waits; null for an ordinary watch.</returns>
+    public static QueueKeys? QueueOf(GrpcCall call, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
+    {
+        var nameBytes = key.Length - "/items/".Length;
+        if (call.Metadata(KvorumMetadata.IdleConsumer) != "true" || nameBytes is < 1 or > NameBytesMax)
+        {
+            return null;
+        }
+
+        var keys = new QueueKeys(Encoding.UTF8.GetString(key.Span[..nameBytes]));
+        return keys.Watched.From == new Bytes(key) && keys.Watched.End == new Bytes(end) ? keys : null;
+    }
+
+    /// <param name="work">Receives the consumer when it is its turn, or is completed with a failure.</param>
+    /// <returns>Leaves the line. It must be called, also after a turn.</returns>
+    public Action Join(GrpcCall call, QueueKeys keys, StreamWatcher consumer, ChannelWriter<object> work)
+    {
+        var (name, own) = ((call.Caller.User?.Name, keys.Items), consumer.Watcher);
+        var from = own.Options.StartRevision > 0 ? own.Options.StartRevision : own.MadeAtRevision + 1;
+        while (true)
+        {
+            var watch = _watches.GetOrAdd(name, _ => new SharedWatch(
+                keys, Math.Min(from, own.MadeAtRevision + 1), context.Time,
+                closed => _watches.TryRemove(KeyValuePair.Create(name, closed))));
+            if (watch.TryJoin(call, new Consumer(consumer, work), from) is { } leave)
+            {
+                return leave;
+            }
+        }
+    }
+
+    private sealed record Consumer(StreamWatcher Watcher, ChannelWriter<object> Work)
+    {
+        public void Wake() => Work.TryWrite(Watcher);
+    }
+
+    /// <summary>It runs from the first consumer's arrival until no consumer waits.</summary>
+    private sealed class SharedWatch(QueueKeys keys, long fromRevision, TimeProvider time, Action<SharedWatch> onClosed)
+    {
+        private readonly Lock _lock = new();
+        private readonly ConsumerLine<Consumer> _line = new(fromRevision, static consumer => consumer.Wake());
+        private Watcher? _watcher;
+        private ITimer? _timer;
+        private bool _isClosed;
+
+        /// <returns>Null if the watch has ended.</returns>
+        public Action? TryJoin(GrpcCall call, Consumer consumer, long from)
+        {
+            lock (_lock)
+            {
+                if (_isClosed)
+                {
+                    return null;
+                }
+
+                // The node calls back under its own lock.
+                _watcher ??= call.Watch(
+                    new WatchOptions(keys.Watched.From.Memory, keys.Watched.End.Memory, fromRevision),
+                    ready => ThreadPool.UnsafeQueueUserWorkItem(_ => Run(() => Take(ready)), state: null));
+                var place = _line.Join(consumer, from);
+                return () => Run(() => _line.Leave(place));
+            }
+        }
+
+        private void Take(Watcher watcher)
+        {
+            List<KeyEvent> events = [];
+            if (watcher.Take(events).CompactedRevision > 0)
+            {
+                Close(static consumer => consumer.Wake());
+                return;
+            }
+
+            _line.Apply(keys.ChangesOf(events.Select(one => (new Bytes(one.Row.Key), one.Revision, one.IsDelete))));
+        }
+
+        private void Run(Action step)
+        {
+            lock (_lock)
+            {
+                if (_isClosed)
+                {
+                    return;
+                }
+
+                try
+                {
+                    step();
+                }
+                catch (Exception failure)
+                {
+                    Close(consumer => consumer.Work.TryComplete(failure)); // As if its own watcher had failed.
+                }
+
+                if (_line.Waiting.Count == 0)
+                {
+                    Close(static _ => { });
+                }
+                else if (_line.HasFreeItems && !_isClosed)
+                {
+                    _timer ??= time.CreateTimer(_ => Run(_line.WakeMore), state: null, WakeInterval, WakeInterval);
+                }
+                else
+                {
+                    _timer?.Dispose();
+                    _timer = null;
+                }
+            }
+        }
+
+        private void Close(Action<Consumer> tell)
+        {
+            _isClosed = true;
+            _line.Waiting.ToList().ForEach(tell);
+            _timer?.Dispose();
+            _watcher?.Dispose();
+            onClosed(this);
+        }
+    }
+}
