@@ -95,15 +95,78 @@ public sealed class QueueCostTests : IDisposable
         Assert.InRange(bytes, 50_000, 70_000); // With the requests.
     }
 
+    [Fact]
+    public async Task An_enqueue_is_one_call_also_for_a_new_object_behind_other_producers()
+    {
+        await new DistributedQueue<int>(_direct, "cost/enqueue").EnqueueAsync([1, 2]);
+        using var trace = Trace();
+
+        Assert.Equal(1, (await MeasureAsync(() => Queue<int>("cost/enqueue").EnqueueAsync(3))).Calls);
+    }
+
+    [Fact]
+    public async Task Only_one_of_many_idle_consumers_receives_a_value_and_a_burst_reaches_all()
+    {
+        const int Consumers = 20;
+        var (clock, large) = (new HeldBackoffs(), new string('x', 500_000));
+        using var client = new KvorumClient(_client.Options with { Time = clock });
+        var producer = new DistributedQueue<string>(_direct, "cost/idle");
+        var queue = new DistributedQueue<string>(client, "cost/idle", TimeSpan.FromMinutes(30));
+        Task[] consumers = [.. Enumerable.Range(0, Consumers).Select(_ => CompleteAsync(queue))];
+        await Wait.UntilAsync("idle consumers", Wait.Usual, () => clock.Waits >= Consumers);
+
+        var (_, bytes) = await MeasureAsync(async () =>
+        {
+            await producer.EnqueueAsync(large);
+            await Task.WhenAny(consumers).WaitAsync(Wait.Usual);
+        });
+        await producer.EnqueueAsync([.. Enumerable.Repeat("", Consumers - 1)]);
+
+        await Task.WhenAll(consumers).WaitAsync(Wait.Usual);
+        Assert.InRange(bytes, large.Length, 2 * large.Length);
+    }
+
+    [Fact]
+    public async Task An_item_that_nobody_takes_wakes_every_idle_consumer_in_the_end()
+    {
+        var (keys, revision) = (new QueueKeys("cost/silent"), await _direct.PutAsync("cost/tick", ""));
+        var options = new WatchOptions { FromRevision = revision + 1, IsIdleConsumer = true, TellsProgress = true };
+        var watchers = Enumerable.Range(0, 8).Select(_ => _client.Watch(keys.Watched, options)).ToList();
+        var waits = watchers.ConvertAll(watcher => watcher.FirstAsync(told => told.Changes.Count > 0).AsTask());
+        await Wait.UntilAsync("the watches", Wait.Usual, () => watchers.TrueForAll(watcher => watcher.IsConnected));
+
+        await new DistributedQueue<int>(_direct, "cost/silent").EnqueueAsync(1);
+
+        await Assert.AllAsync(
+            waits, wait => Assert.ThrowsAsync<KvorumCompactedException>(() => wait.WaitAsync(Wait.Usual)));
+    }
+
+    [Theory]
+    [InlineData(10, false)]
+    [InlineData(513, true)]
+    public async Task Another_range_or_a_queue_with_a_long_name_gets_its_events(int nameBytes, bool isQueue)
+    {
+        var keys = new QueueKeys("cost/".PadRight(nameBytes, 'n'));
+        var revision = await _direct.PutAsync(QueueKeys.Join(keys.Items, "1"), "");
+        var options = new WatchOptions { FromRevision = revision, IsIdleConsumer = true };
+
+        var watch = _client.Watch(isQueue ? keys.Watched : KeyRange.Prefix(keys.Items), options);
+
+        Assert.Single(await WatchTests.TakeAsync(watch, 1));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Idle_consumers_that_lost_a_race_leave_items_to_a_faster_one_and_take_the_rest(bool takes)
+    [Trait("Campaign", "sample")]
+    public async Task On_etcd_idle_consumers_that_lost_a_race_leave_items_to_a_faster_one(bool takes)
     {
         const int Consumers = 50;
-        var (name, clock) = ($"cost/idle-{takes}", new HeldBackoffs());
-        var producer = new DistributedQueue<int>(_direct, name);
-        using var client = new KvorumClient(_client.Options with { Time = clock, Timeout = 3 * QueueWaiter.WaitMax });
+        var (name, clock) = ("jobs", new HeldBackoffs());
+        using var etcd = await EtcdProcess.StartAsync();
+        using var direct = new KvorumClient(_client.Options with { Endpoints = [new Uri(etcd.ClientUrl)] });
+        var producer = new DistributedQueue<int>(direct, name);
+        using var client = new KvorumClient(direct.Options with { Time = clock, Timeout = 3 * QueueWaiter.WaitMax });
         var consumers = new List<Task>();
 
         // No backoff ends, so only a consumer that never lost can get an item.

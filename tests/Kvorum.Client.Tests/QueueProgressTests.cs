@@ -118,9 +118,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
         await LimitAsync("progress/kept", new PrefixLimits { Keys = 2 });
         await LimitAsync("progress/kept/dead", new PrefixLimits { Keys = 0 });
 
-        await Assert.ThrowsAsync<KvorumUnreadableValueException>(() => queue.TakeAsync());
-
         Assert.Equal(7, await CompleteAsync(queue));
+
         var left = await _client.ListAsync(KeyRange.Prefix("progress/kept/"));
         Assert.Equal("\"text\"", Assert.Single(left.Items).Text);
     }
@@ -193,7 +192,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
             var queue = new DistributedQueue<int>(client, "jobs", LongTtl);
             await client.Quotas.SetPrefixAsync("jobs/", new PrefixLimits { Keys = 4 });
             Task<int>[] idle = [CompleteAsync(queue), .. Enumerable.Range(0, 3).Select(_ => queue.DequeueAsync())];
-            await Wait.UntilAsync("a watcher each", Wait.Usual, async () => await WatchersAsync(cluster) == 4);
+            await Wait.UntilAsync(
+                "a watcher each, and the node's own", Wait.Usual, async () => await WatchersAsync(cluster) == 5);
 
             Assert.Equal(0, await client.CountAsync(KeyRange.All));
             await client.RevokeLeaseAsync(Assert.Single(await client.ListLeasesAsync()));
@@ -246,6 +246,25 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     }, "--max-request-bytes", $"{LargeBytes + 150}");
 
     [Fact]
+    public Task In_a_full_queue_items_that_are_too_large_to_reserve_are_passed() => Cluster.RunAsync(1, async cluster =>
+    {
+        await cluster.SettledAsync();
+        using var client = ClusterFixture.Connect(cluster, Wait.Usual);
+        var (queue, large) = (new DistributedQueue<string>(client, "jobs", LongTtl), new string('x', LargeBytes));
+        await Task.WhenAll(Enumerable.Range(0, QueueReader.FrontMax + 1)
+            .Select(_ => client.PutAsync($"jobs/items/{QueueId.Draw(1)}0000", $"\"{large}\"")));
+        await queue.EnqueueAsync("small");
+        await client.Quotas.SetPrefixAsync("jobs/", new PrefixLimits { Keys = 1 });
+
+        Assert.Equal("small", await CompleteAsync(queue));
+
+        Assert.True((await Assert.ThrowsAsync<KvorumRefusedException>(() => CompleteAsync(queue))).IsTooLarge);
+        Assert.Equal(large, await queue.DequeueAsync());
+        await client.Quotas.RemovePrefixAsync("jobs/");
+        Assert.Equal(large, await CompleteAsync(queue));
+    }, "--max-request-bytes", $"{LargeBytes + 150}");
+
+    [Fact]
     public void Refused_moves_are_remembered_up_to_a_limit_and_for_a_minute()
     {
         var clock = new TestClock();
@@ -278,14 +297,22 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     }
 
     [Fact]
-    public async Task Items_copied_from_a_store_with_higher_revisions_stay_ahead()
+    public async Task The_order_does_not_depend_on_the_clocks_of_the_producers()
     {
-        var queue = new DistributedQueue<int>(_client, "progress/copied");
-        await _client.PutAsync($"progress/copied/items/{QueueId.Draw(1L << 40)}0000", "1");
+        var clock = new MovedDate();
+        using var client = new KvorumClient(_client.Options with { Time = clock });
+        var queue = new DistributedQueue<int>(client, "progress/clocks");
+        int[] years = [0, -100, 1, 0, -1, 5_000, 0, 5_000];
+        foreach (var (item, offset) in years.Index())
+        {
+            clock.Offset = TimeSpan.FromDays(365 * offset);
+            await queue.EnqueueAsync(item);
+        }
 
-        await queue.EnqueueAsync(2);
-
-        Assert.Equal((1, 2), (await queue.DequeueAsync(), await queue.DequeueAsync()));
+        for (var item = 0; item < years.Length; item++)
+        {
+            Assert.Equal(item, await queue.DequeueAsync());
+        }
     }
 
     [Theory]
@@ -362,7 +389,7 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
             }
 
             await root.Auth.EnableAsync();
-            await root.Quotas.SetUserAsync("worker", new UserLimits { Leases = 1, Watchers = 0 });
+            await root.Quotas.SetUserAsync("worker", new UserLimits { Leases = 1, Watchers = 0, Work = 100 });
             var queue = new DistributedQueue<int>(worker, "jobs");
             var first = queue.TakeAsync();
             await Wait.UntilAsync("a lease", Wait.Usual, async () => (await root.ListLeasesAsync()).Count == 1);
@@ -374,6 +401,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
             var delayed = Assert.Single((await root.ListAsync(KeyRange.All)).Items);
             Assert.True(QueueId.Of(delayed.Key.Span) is { IsTimed: true, Attempts: 2 });
             Assert.Equal(7, await CompleteAsync(queue));
+            await queue.EnqueueAsync(8);
+            Assert.NotNull(QueueId.StampOf(Assert.Single((await root.ListAsync(KeyRange.All)).Items).Key.Span));
         }, "--bcrypt-cost", "4");
 
     [Fact]
@@ -385,7 +414,10 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
             using var plain = ClusterFixture.Connect(cluster);
             using var client = new KvorumClient(plain.Options with { Loggers = log });
             var queue = new DistributedQueue<int>(client, "jobs", LongTtl) { AttemptsMax = 1 };
-            await queue.EnqueueAsync([1, 2, 3]);
+            await queue.EnqueueAsync([1, 2]);
+            await new DistributedQueue<string>(client, "jobs").EnqueueAsync([.. Enumerable.Repeat("text", 20)]);
+            await client.CommitAsync(ItemKeys.Append("jobs/items/", ["unreadable", "3"]));
+            await queue.EnqueueAsync(4);
             await using var done = await queue.TakeAsync();
             var failing = await queue.TakeAsync();
             await Assert.ThrowsAsync<KvorumRefusedException>(async () =>
@@ -405,7 +437,13 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
 
             Assert.Contains("--quota-backend-bytes", refusal.Message, StringComparison.Ordinal);
             Assert.Contains(log.Lines, line => line.Contains("was not recorded", StringComparison.Ordinal));
-            Assert.Equal(3, await queue.DequeueAsync());
+            Assert.Equal((3, 4), (await queue.DequeueAsync(), await queue.DequeueAsync()));
+
+            // Without a limit the failed item is left, and only then the error.
+            var patient = new DistributedQueue<int>(client, "jobs");
+            Assert.Equal(2, await patient.DequeueAsync());
+            await Assert.ThrowsAsync<KvorumUnreadableValueException>(() => patient.TryDequeueAsync());
+            Assert.Equal(21, await queue.CountAsync());
         }, "--quota-backend-bytes", "2MiB");
 
     [Fact]

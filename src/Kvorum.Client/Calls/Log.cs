@@ -83,4 +83,7 @@ internal static partial class Log
 
     [LoggerMessage(4173, LogLevel.Debug, "A queue does without {What}: {Problem}")]
     public static partial void QueueDoesWithout(this ILogger logger, string what, string problem);
+
+    [LoggerMessage(4174, LogLevel.Warning, "The queue's other items pass {Key}, which cannot be delivered: {Problem}")]
+    public static partial void ItemPassed(this ILogger logger, string key, string problem);
 }

@@ -1,3 +1,5 @@
+using System.Runtime.ExceptionServices;
+
 namespace Kvorum.Client;
 
 /// <summary>Takes and dequeues the items of a <see cref="DistributedQueue{T}"/>. Thread-safe.</summary>
@@ -14,6 +16,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     private readonly QueueReader _reader = new(client, keys);
     private readonly UnmovableItems _unmovable = new(client.Time);
 
+    /// <summary>Items that can be neither delivered nor counted as failed. They wait while there are others.</summary>
+    private readonly UnmovableItems _stuck = new(client.Time);
+
     /// <summary>
     /// What is left of the front that a dequeue read. Replaced, never changed. Only an item that went back to its place
     /// may stand ahead of these, and then waits for at most these.
@@ -28,12 +33,16 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
     public async Task<TakenItem<T>> TakeAsync(TimeSpan ttl, CancellationToken cancel)
     {
+        var oldError = _stuck.LastError;
         while (true)
         {
             try
             {
-                var taken = await LeasedWork.RunAsync(client, ttl, TakeOnAsync, cancel).ConfigureAwait(false);
-                return taken!; // It never gives up.
+                if (await LeasedWork.RunAsync(client, ttl, (lease, end) => TakeOnAsync(lease, oldError, end), cancel)
+                    .ConfigureAwait(false) is { } taken)
+                {
+                    return taken;
+                }
             }
             catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
             {
@@ -72,12 +81,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     /// <returns>An item, or else the front that had none.</returns>
     public async Task<(T? Item, QueueFront? Empty)> TryDequeueAsync(CancellationToken cancel)
     {
+        var oldError = _stuck.LastError;
         for (var count = 1; ; count = Math.Clamp(RaceBytesMax / Math.Max(1, _lastValueBytes), 1, QueueReader.FrontMax))
         {
             var ahead = Volatile.Read(ref _ahead);
             if (ahead.Length == 0)
             {
-                var front = await ReadFrontAsync(cancel).ConfigureAwait(false);
+                var front = await ReadFrontAsync(oldError, cancel).ConfigureAwait(false);
                 if (front.Items.Length == 0)
                 {
                     return (default, front);
@@ -107,12 +117,29 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         + "alarm list' still shows the alarm, run 'kvorum compact' and 'kvorum alarm disarm'.", e);
 
     /// <summary>Reads the front, after moving the items at its head whose consumers never recorded a failure.</summary>
-    private async Task<QueueFront> ReadFrontAsync(CancellationToken cancel)
+    /// <param name="oldError">
+    /// That of a stuck item before this call. A newer one is thrown if only stuck items are left.
+    /// </param>
+    private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancel)
     {
         while (true)
         {
-            var unmovable = _unmovable.Read();
-            var front = await _reader.ReadAsync(unmovable, AttemptsMax, cancel).ConfigureAwait(false);
+            var (unmovable, stuck) = (_unmovable.Read(), _stuck.Read());
+            var front = await _reader.ReadAsync(
+                stuck.IsEmpty ? unmovable : stuck.Union(unmovable),
+                item => stuck.Contains(item.Key) || QueueKeys.AttemptOf(item) > AttemptsMax, cancel)
+                .ConfigureAwait(false);
+            if (front.Items.Length == 0 && !stuck.IsEmpty)
+            {
+                _stuck.Clear();
+                if (_stuck.LastError is { } error && error != oldError)
+                {
+                    ExceptionDispatchInfo.Throw(error);
+                }
+
+                continue; // There may be room for them by now.
+            }
+
             KeyValue[] ready = [.. front.Items.TakeWhile(item => !MustMove(item) || unmovable.Contains(item.Key))];
             if (ready.Length > 0 || front.Items is not [var first, ..])
             {
@@ -187,12 +214,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         return (items, values);
     }
 
-    private async Task<TakenItem<T>?> TakeOnAsync(Lease lease, CancellationToken cancel)
+    /// <returns>Null if the lease holds a stuck item, which only the end of the lease gives back.</returns>
+    private async Task<TakenItem<T>?> TakeOnAsync(Lease lease, Exception? oldError, CancellationToken cancel)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
         {
-            var front = await ReadFrontAsync(cancel).ConfigureAwait(false);
+            var front = await ReadFrontAsync(oldError, cancel).ConfigureAwait(false);
             if (front.Items.Length == 0)
             {
                 await waiter.WaitAsync(front, cancel).ConfigureAwait(false);
@@ -206,8 +234,11 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 }
                 catch (KvorumUnreadableValueException e)
                 {
-                    await FailUnreadableAsync(own.Guard, own.Item, own.Attempt, e, isCounted: true)
-                        .ConfigureAwait(false);
+                    if (!await FailUnreadableAsync(own.Guard, own.Item, own.Attempt, e, isCounted: true)
+                        .ConfigureAwait(false))
+                    {
+                        return null;
+                    }
                 }
             }
         }
@@ -283,9 +314,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                         new LockPlace(lease, key, revision, revision), held, keys.MarkerOf(key), attempt);
                 }
             }
-            catch (KvorumRefusedException e) when (listed.Key != items[^1].Key)
+            catch (KvorumRefusedException e) when (e.IsTooLarge || e.IsQuotaExceeded)
             {
-                client.Logger.QueueDoesWithout("an item until there is room for its reservation", e.Message);
+                Pass(item, e);
             }
         }
 
@@ -319,8 +350,19 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         return (result.Succeeded || place < items.Count - 1 ? place : null, result);
     }
 
+    private void Pass(KeyValue stuck, KvorumClientException error)
+    {
+        if (!_stuck.TryAdd(stuck.Key, error))
+        {
+            ExceptionDispatchInfo.Throw(error);
+        }
+
+        client.Logger.ItemPassed(stuck.Key.ToString(), error.Message);
+    }
+
     /// <summary>Records a failed attempt. Throws unless the item will end among the dead letters.</summary>
-    private async Task FailUnreadableAsync(
+    /// <returns>False if the cluster refuses that, so that the item is stuck.</returns>
+    private async Task<bool> FailUnreadableAsync(
         Func<Transaction> guard, KeyValue item, long attempt, KvorumUnreadableValueException error,
         bool isCounted = false)
     {
@@ -337,15 +379,16 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
         catch (KvorumRefusedException e)
         {
-            throw new KvorumUnreadableValueException(
+            Pass(item, new KvorumUnreadableValueException(
                 error.Key, error.Revision,
-                $"{error.Message} It stays in its place, and may hold up others until its key is deleted: {e.Message}",
-                error);
+                $"{error.Message} It stays until its key is deleted or its failure can be recorded: {e.Message}",
+                error));
+            return false;
         }
 
         if (key is not { } now)
         {
-            return; // Another consumer has it.
+            return true; // Another consumer has it.
         }
 
         var named = new UnreadableValue(now, error.Revision, (error.InnerException ?? error).Message)
@@ -356,6 +399,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
 
         client.Logger.ItemUnreadable(attempt, named.Message);
+        return true;
 
         // An item whose key names this take's lease must end the take: the next one would get the same key.
         async Task<bool> TryMoveAsync()

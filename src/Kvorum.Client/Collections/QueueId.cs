@@ -55,6 +55,10 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
         state, (time.ToUnixTimeMilliseconds() << RandomBits) + RandomNumberGenerator.GetInt32(1 << RandomBits),
         attempts, isTimed);
 
+    /// <summary>In tenths of a millisecond since 1970.</summary>
+    public static long StampAt(DateTimeOffset time) =>
+        Math.Clamp((time - DateTimeOffset.UnixEpoch).Ticks / (TimeSpan.TicksPerMillisecond / 10), 0, StampMax);
+
     /// <summary>Reads the id at the end of a key.</summary>
     public static QueueId Of(ReadOnlySpan<byte> key) =>
         IdOf(key) is var id && id.StartsWith(Zeros, StringComparison.Ordinal) && id[11] is >= '1' and <= '3'

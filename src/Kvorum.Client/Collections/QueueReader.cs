@@ -20,8 +20,9 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     private readonly HeldItems _held = new(client);
 
     /// <param name="unmovable">Items that go behind the others without moving.</param>
-    /// <param name="attemptsMax">Those of them that have had so many are left out.</param>
-    public async Task<QueueFront> ReadAsync(IReadOnlySet<Bytes> unmovable, int? attemptsMax, CancellationToken cancel)
+    /// <param name="isLeftOut">For one of those items.</param>
+    public async Task<QueueFront> ReadAsync(
+        IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancel)
     {
         // At the same time, because the older the answer, the more of its items others have taken.
         var (first, second) = (ReadEnqueuedAsync(unmovable, cancel), ReadScheduledAsync(unmovable, cancel));
@@ -38,7 +39,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
             .Select(item => (Item: item, Place: QueueId.Of(item.Key.Span).IsAtFront ? 0 : item.CreateRevision))
             .Concat(moving.Select((item, i) => (Item: item, Place: moving[i..].Min(Created))))
             .Concat(enqueued.Items.Concat(byState[false]).Concat(held.Items)
-                .Where(item => unmovable.Contains(item.Key) && !(QueueKeys.AttemptOf(item) > attemptsMax))
+                .Where(item => unmovable.Contains(item.Key) && !isLeftOut(item))
                 .Select(item => (Item: item, Place: item.ModRevision)))
             .ToList();
         var rival = places.Count == 0 ? long.MaxValue : places.Min(one => one.Place);

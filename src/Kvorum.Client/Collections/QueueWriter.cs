@@ -10,13 +10,46 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
     public static readonly TimeSpan DelayMax = TimeSpan.FromMinutes(5);
 
-    private long _seenRevision;
+    private static readonly ListOptions Last =
+        new() { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
+
+    /// <summary>A condition on a range needs the permission to read, a quota of work and a larger request.</summary>
+    private volatile bool _readsFirst;
+
     private volatile bool _isReadDenied;
 
+    /// <summary>
+    /// Items leave in the order of their stamps. The clock only proposes one; the write checks that no item has a
+    /// higher one, so the order does not depend on any clock.
+    /// </summary>
     public async Task AppendAsync(IReadOnlyList<Bytes> values, CancellationToken cancel)
     {
+        if (!_readsFirst)
+        {
+            try
+            {
+                var now = QueueId.StampAt(client.Time.GetUtcNow());
+                var later = StampedFrom(now);
+                var append = new Transaction().If(Condition.Empty(later)).Then(PutsOf(QueueId.Draw(now), values))
+                    .Else(Step.List(later, Last));
+                var result = await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
+
+                // An item that comes in between is from an enqueue that overlaps this one.
+                if (result.Succeeded || (result.Steps is [{ Item: { } last }]
+                    && await TryAppendAsync(values, StampAfter(last), letter: null, cancel).ConfigureAwait(false)))
+                {
+                    return;
+                }
+            }
+            catch (KvorumRefusedException)
+            {
+                _readsFirst = true; // If the cause is another, it is thrown below.
+            }
+        }
+
         // The condition fails only if another call drew the same ids.
-        while (!await TryAppendAsync(values, letter: null, cancel).ConfigureAwait(false))
+        while (!await TryAppendAsync(values, await ReadStampAsync(cancel).ConfigureAwait(false), letter: null, cancel)
+            .ConfigureAwait(false))
         {
             cancel.ThrowIfCancellationRequested();
         }
@@ -25,7 +58,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     /// <returns>False if it was already requeued or deleted.</returns>
     public async Task<bool> RequeueAsync(KeyValue letter, CancellationToken cancel)
     {
-        while (!await TryAppendAsync([letter.Value], letter, cancel).ConfigureAwait(false))
+        while (!await TryAppendAsync([letter.Value], await ReadStampAsync(cancel).ConfigureAwait(false), letter, cancel)
+            .ConfigureAwait(false))
         {
             var now = await client.GetAsync(letter.Key, options: null, cancel).ConfigureAwait(false);
             if (now?.ModRevision != letter.ModRevision)
@@ -113,27 +147,35 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return (await client.CommitAsync(guard).ConfigureAwait(false)).Succeeded ? to : default(Bytes?);
     }
 
-    private async Task<bool> TryAppendAsync(IReadOnlyList<Bytes> values, KeyValue? letter, CancellationToken cancel)
+    /// <returns>Null if the ids must be random.</returns>
+    private static long? StampAfter(KeyValue last) =>
+        QueueId.StampOf(last.Key.Span) is < QueueId.StampMax and var stamp ? stamp + 1 : null;
+
+    private KeyRange StampedFrom(long stamp) =>
+        keys.Enqueued with { From = QueueKeys.Join(keys.Items, QueueId.First(stamp)) };
+
+    private Bytes KeyOf(string unique, int index) =>
+        QueueKeys.Join(keys.Items, string.Create(CultureInfo.InvariantCulture, $"{unique}{index:x4}"));
+
+    private Step[] PutsOf(string unique, IReadOnlyList<Bytes> values) =>
+        [.. values.Select((value, index) => Step.Put(KeyOf(unique, index), value))];
+
+    /// <param name="stamp">Null for random ids.</param>
+    private async Task<bool> TryAppendAsync(
+        IReadOnlyList<Bytes> values, long? stamp, KeyValue? letter, CancellationToken cancel)
     {
-        var stamp = await ReadStampAsync(cancel).ConfigureAwait(false);
         var unique = stamp is { } known ? QueueId.Draw(known) : Guid.NewGuid().ToString("N");
-        var append = new Transaction().If(stamp is null ? [] : (Condition[])[Condition.Missing(Key(0))])
-            .Then([.. values.Select((value, index) => Step.Put(Key(index), value))]);
+        var append = new Transaction().If(stamp is null ? [] : (Condition[])[Condition.Missing(KeyOf(unique, 0))])
+            .Then(PutsOf(unique, values));
         if (letter is not null)
         {
             append.If(Condition.ModRevision(letter.Key, letter.ModRevision)).Then(Step.Delete(letter.Key));
         }
 
         return (await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false)).Succeeded;
-
-        Bytes Key(int index) =>
-            QueueKeys.Join(keys.Items, string.Create(CultureInfo.InvariantCulture, $"{unique}{index:x4}"));
     }
 
-    /// <summary>
-    /// A number above the stamps of all items that are already enqueued, without any clock: the store's revision. Only
-    /// items that were copied from another store can have a higher one.
-    /// </summary>
+    /// <summary>A stamp above those of all items that are already enqueued.</summary>
     /// <returns>Null if the ids must be random.</returns>
     private async Task<long?> ReadStampAsync(CancellationToken cancel)
     {
@@ -142,20 +184,12 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
             return null;
         }
 
-        var last = new ListOptions { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
         try
         {
-            // etcd sorts a whole range to find its last key, so leave out the stamps below a known revision.
-            var seen = Volatile.Read(ref _seenRevision) is > 0 and var known
-                ? known
-                : (await client.ListAsync(KeyRange.Of(keys.Items), options: null, cancel).ConfigureAwait(false))
-                    .Revision;
-            var from = QueueKeys.Join(keys.Items, QueueId.First(Math.Min(seen, QueueId.StampMax)));
-            var page = await client.ListAsync(keys.Enqueued with { From = from }, last, cancel).ConfigureAwait(false);
-            Volatile.Write(ref _seenRevision, page.Revision);
-            var highest = page.Items is [var item] ? QueueId.StampOf(item.Key.Span) : null;
-            var stamp = Math.Max(page.Revision, highest + 1 ?? 0);
-            return stamp <= QueueId.StampMax ? stamp : null;
+            // etcd sorts a whole range to find its last key, so leave out the earlier stamps.
+            var now = QueueId.StampAt(client.Time.GetUtcNow());
+            var page = await client.ListAsync(StampedFrom(now), Last, cancel).ConfigureAwait(false);
+            return page.Items is [var last] ? StampAfter(last) : now;
         }
         catch (KvorumRefusedException e) when (e.Reason == "PermissionDenied")
         {

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Kvorum.Client;
 
-/// <summary>The keys of the items that the cluster recently refused to move. Thread-safe.</summary>
+/// <summary>The keys of the items for which the cluster recently refused a write. Thread-safe.</summary>
 internal sealed class UnmovableItems(TimeProvider time)
 {
     public const int KeyBytesMax = 1 << 20;
@@ -14,6 +14,10 @@ internal sealed class UnmovableItems(TimeProvider time)
     private ImmutableHashSet<Bytes> _keys = [];
     private long _bytes;
     private long _refusedAt;
+    private volatile Exception? _lastError;
+
+    /// <summary>What was given with the key that was added last.</summary>
+    public Exception? LastError => _lastError;
 
     public ImmutableHashSet<Bytes> Read()
     {
@@ -28,8 +32,16 @@ internal sealed class UnmovableItems(TimeProvider time)
         }
     }
 
+    public void Clear()
+    {
+        lock (_lock)
+        {
+            (_keys, _bytes) = ([], 0);
+        }
+    }
+
     /// <returns>False if there is no room.</returns>
-    public bool TryAdd(Bytes key)
+    public bool TryAdd(Bytes key, Exception? error = null)
     {
         lock (_lock)
         {
@@ -39,7 +51,7 @@ internal sealed class UnmovableItems(TimeProvider time)
                 return false;
             }
 
-            (_keys, _bytes, _refusedAt) = (_keys.Add(key), bytes, time.GetTimestamp());
+            (_keys, _bytes, _refusedAt, _lastError) = (_keys.Add(key), bytes, time.GetTimestamp(), error);
             return true;
         }
     }

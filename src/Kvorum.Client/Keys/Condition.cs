@@ -49,6 +49,14 @@ public sealed class Condition
     public static Condition Lease(Bytes key, long leaseId, Comparison how = Comparison.Equal) =>
         Of(key, how, V3.Compare.Types.CompareTarget.Lease, compare => compare.Lease = leaseId);
 
+    /// <summary>The range has no key.</summary>
+    internal static Condition Empty(KeyRange range)
+    {
+        var condition = Missing(range.From);
+        condition.Message.RangeEnd = Messages.ToPb(range.End);
+        return condition;
+    }
+
     private static Condition Of(
         Bytes key, Comparison how, V3.Compare.Types.CompareTarget target, Action<V3.Compare> set)
     {
