@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Kvorum.Protocol.Grpc;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -17,21 +16,17 @@ public sealed partial class KvorumClient
     /// How long the lease lasts without a renewal, rounded up to whole seconds. The cluster's minimum is about 1.5
     /// election timeouts.
     /// </param>
-    public async Task<Lease> GrantLeaseAsync(
-        TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default)
-    {
-        var asked = _caller.Time.GetTimestamp();
-        var (id, granted) = await GrantAsync(ttl, DrawLeaseId(), options, cancel).ConfigureAwait(false);
-        return new Lease(_caller, _abandoned, id, granted, asked);
-    }
+    /// <param name="options">With <see cref="LeaseOptions"/>, the lease can end with the client.</param>
+    public Task<Lease> GrantLeaseAsync(TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
+        _leases.GrantRenewedAsync(ttl, options, cancel);
 
     /// <summary>
     /// Grants a lease that the client does not renew, so its keys expire after <paramref name="ttl"/>.
     /// </summary>
     /// <returns>The lease's id.</returns>
-    public async Task<long> GrantFixedLeaseAsync(
+    public Task<long> GrantFixedLeaseAsync(
         TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
-        (await GrantAsync(ttl, DrawLeaseId(), options, cancel).ConfigureAwait(false)).Id;
+        _leases.GrantFixedAsync(ClientLeases.DrawId(), ttl, options, cancel);
 
     /// <summary>Renews any lease once, including one that another client granted.</summary>
     /// <returns>The lease's new time to live; null if it does not exist.</returns>
@@ -104,7 +99,7 @@ public sealed partial class KvorumClient
     {
         if (KeyLease.NeedsRevoke(key, leaseId))
         {
-            await _abandoned.RevokeAsync(leaseId).WaitAsync(cancel).ConfigureAwait(false);
+            await _leases.RevokeAsync(leaseId).WaitAsync(cancel).ConfigureAwait(false);
         }
     }
 
@@ -135,7 +130,7 @@ public sealed partial class KvorumClient
     private async Task<long> GrantAndPutAsync(
         Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
     {
-        var (lease, _) = await GrantAsync(ttl, KeyLease.Draw(key), options, cancel).ConfigureAwait(false);
+        var lease = await _leases.GrantFixedAsync(KeyLease.Draw(key), ttl, options, cancel).ConfigureAwait(false);
         var before = Step.List(KeyRange.Of(key), new ListOptions { IsKeysOnly = true });
         var put = new Transaction().Then(before, Step.Put(key, value, lease));
         try
@@ -147,37 +142,8 @@ public sealed partial class KvorumClient
         }
         catch (KvorumRefusedException)
         {
-            await _abandoned.RevokeAsync(lease).WaitAsync(cancel).ConfigureAwait(false);
+            await _leases.RevokeAsync(lease).WaitAsync(cancel).ConfigureAwait(false);
             throw;
-        }
-    }
-
-    /// <summary>
-    /// An id of our own, so that a grant that is sent twice does not leave a lease behind that nobody knows.
-    /// </summary>
-    private static long DrawLeaseId() =>
-        Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
-
-    private async Task<(long Id, TimeSpan Ttl)> GrantAsync(
-        TimeSpan ttl, long id, CallOptions? options, CancellationToken cancel)
-    {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
-        var seconds = (long)Math.Ceiling(ttl.TotalSeconds);
-        var request = new V3.LeaseGrantRequest { TTL = seconds, ID = id };
-        try
-        {
-            var answer = await _abandoned.GuardAsync(
-                id, () => _caller.RepeatableAsync(EtcdMethods.LeaseGrant, request, options?.Timeout, default), cancel)
-                .ConfigureAwait(false);
-            return (answer.ID, TimeSpan.FromSeconds(answer.TTL));
-        }
-        catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
-        {
-            // Of 2^63 ids nobody else has drawn this one: our own grant was sent again and had been applied before.
-            var found = await _abandoned.ConfirmAsync(id, FindLeaseAsync(id, options, cancel)).ConfigureAwait(false);
-            return found is null
-                ? throw new KvorumUnavailableException("The lease expired before its grant was confirmed.")
-                : (request.ID, found.Ttl);
         }
     }
 }

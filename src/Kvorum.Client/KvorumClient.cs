@@ -18,14 +18,14 @@ namespace Kvorum.Client;
 /// <item><see cref="OperationCanceledException"/>: the caller cancelled it; a write may still be applied.</item>
 /// </list>
 /// </remarks>
-public sealed partial class KvorumClient : IDisposable
+public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 {
     /// <summary>Keys asked for at once while a whole range is read.</summary>
     private const int ScanPageMax = 1_000;
 
     private readonly KvorumClientOptions _options;
     private readonly Caller _caller;
-    private readonly AbandonedLeases _abandoned;
+    private readonly ClientLeases _leases;
 
     /// <summary>Creates a client, which connects on its first call.</summary>
     /// <param name="endpoints">
@@ -49,7 +49,7 @@ public sealed partial class KvorumClient : IDisposable
         options.Validate();
         _options = options;
         _caller = new Caller(options);
-        _abandoned = new AbandonedLeases(_caller);
+        _leases = new ClientLeases(_caller);
         Auth = new AuthClient(_caller);
         Quotas = new QuotaClient(_caller, options);
         foreach (var note in options.Endpoints.Select(EndpointUrl.GuessedPortNote).OfType<string>())
@@ -77,6 +77,8 @@ public sealed partial class KvorumClient : IDisposable
     internal KvorumClientOptions Options => _options;
 
     internal ILogger Logger => _caller.Logger;
+
+    internal bool IsClosing => _caller.Closing.IsCancellationRequested;
 
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>
@@ -189,8 +191,26 @@ public sealed partial class KvorumClient : IDisposable
             EtcdMethods.Compact, new V3.CompactionRequest { Revision = revision, Physical = true }, options?.Timeout,
             cancel);
 
-    /// <summary>Closes all connections, which ends calls and watches in progress.</summary>
-    public void Dispose() => _caller.Dispose();
+    /// <summary>
+    /// Ends calls and watches, gives up the client's locks, places in their queues and taken items, and closes all
+    /// connections. It waits at most a second for the cluster; what it could not give up then expires.
+    /// </summary>
+    public void Dispose()
+    {
+        _leases.CloseAsync(_options.DisposalWait).Wait(_options.DisposalWait);
+        _caller.Dispose();
+    }
+
+    /// <inheritdoc cref="Dispose"/>
+    public async ValueTask DisposeAsync()
+    {
+        await _leases.CloseAsync(_options.DisposalWait).WaitAsync(_options.DisposalWait)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _caller.Dispose();
+    }
+
+    /// <inheritdoc cref="Caller.TimedOut"/>
+    internal KvorumUnavailableException TimedOut(string message) => _caller.TimedOut(message);
 
     /// <summary>
     /// Reads a range in key order at one revision; only the first page has a count. The rest is streamed. A stream that

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Time.Testing;
+
 namespace Kvorum.Client.Tests;
 
 /// <summary>What a caller gives up is given up in the cluster too, and in the right order.</summary>
@@ -84,8 +86,86 @@ public sealed class AbandonedWorkTests(ClusterFixture nodes)
             await _client.CountAsync(KeyRange.Prefix("abandoned/waiter/")) == 1);
     }
 
+    [Fact]
+    public async Task A_wait_that_runs_out_in_a_black_hole_returns_and_leaves_the_queue_later()
+    {
+        using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        var clock = new FakeTimeProvider();
+        using var client = new KvorumClient(OptionsFor(link) with { Time = clock });
+        await using var held = await new DistributedLock(_client, "abandoned/timed", Hour).AcquireAsync();
+        var queued = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiting = new DistributedLock(client, "abandoned/timed", Hour) { OnWaiting = _ => queued.SetResult() }
+            .TryAcquireAsync(TimeSpan.FromSeconds(2));
+        await queued.Task.WaitAsync(Wait.Usual);
+        link.Freeze();
+
+        clock.Advance(TimeSpan.FromMilliseconds(2_250));
+
+        Assert.Null(await waiting.WaitAsync(Wait.Usual));
+        link.Thaw();
+        await Wait.UntilAsync("one key", Wait.Usual, async () =>
+            await _client.CountAsync(KeyRange.Prefix("abandoned/timed/")) == 1);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Disposing_a_client_gives_up_its_locks_and_items_but_not_a_lease_of_the_user(bool isAsync)
+    {
+        var name = $"abandoned/disposed-{isAsync}";
+        using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        var client = Connect(link);
+        await using var other = await new DistributedLock(_client, $"{name}/busy", Hour).AcquireAsync();
+        var before = await _client.ListLeasesAsync();
+        var queued = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiting = new DistributedLock(client, $"{name}/busy", Hour) { OnWaiting = _ => queued.SetResult() }
+            .AcquireAsync();
+        await queued.Task.WaitAsync(Wait.Usual);
+        var queue = new DistributedQueue<int>(client, $"{name}/jobs", Hour);
+        await queue.EnqueueAsync(1);
+        await using var job = await queue.TakeAsync();
+        await using var held = await new DistributedLock(client, $"{name}/lock", Hour).AcquireAsync();
+        await using var handle = await new KvorumDistributedLock(name, client, own => own.Expiry(Hour)).AcquireAsync();
+        await using var tied = await client.GrantLeaseAsync(Hour, new LeaseOptions { EndsWithClient = true });
+        await using var kept = await client.GrantLeaseAsync(Hour);
+        var unrenewed = await client.GrantFixedLeaseAsync(Hour);
+        var taking = queue.TakeAsync();
+        CancellationToken[] losses = [job.Lost, held.Lost, handle.HandleLostToken, tied.Lost];
+        link.Freeze();
+
+        var disposing = isAsync ? client.DisposeAsync().AsTask() : Task.Run(client.Dispose);
+
+        await Wait.UntilAsync("the losses", Wait.Usual, () => losses.All(lost => lost.IsCancellationRequested));
+        link.Thaw();
+        await disposing;
+        Assert.Equal(((long[])[kept.Id, unrenewed]).Order(), (await _client.ListLeasesAsync()).Except(before));
+        Assert.False(kept.Lost.IsCancellationRequested);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting); // As in every release.
+        Assert.True(await Record.ExceptionAsync(() => taking) is OperationCanceledException or ObjectDisposedException);
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GrantLeaseAsync(Hour));
+        Assert.Equal(1, await new DistributedQueue<int>(_client, $"{name}/jobs").DequeueAsync());
+        await Task.WhenAll(_client.RevokeLeaseAsync(kept.Id), _client.RevokeLeaseAsync(unrenewed));
+    }
+
+    [Fact]
+    public async Task A_grant_that_is_under_way_when_the_client_is_disposed_leaves_no_lease()
+    {
+        using var link = new FrozenLink(nodes.Cluster.Nodes[0].ClientUrl);
+        var client = Connect(link);
+        var before = await _client.ListLeasesAsync();
+        link.Freeze();
+        var granting = client.GrantLeaseAsync(Hour);
+
+        var disposing = client.DisposeAsync().AsTask();
+        link.Thaw();
+        await disposing;
+
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => granting);
+        Assert.Empty((await _client.ListLeasesAsync()).Except(before));
+    }
+
     private static KvorumClientOptions OptionsFor(FrozenLink link) =>
-        new() { Endpoints = [link.Url], Timeout = Wait.Usual, PingInterval = Wait.Usual };
+        new() { Endpoints = [link.Url], Timeout = Wait.Usual, PingInterval = Wait.Usual, DisposalWait = Wait.Usual };
 
     private static KvorumClient Connect(FrozenLink link) => new(OptionsFor(link));
 }

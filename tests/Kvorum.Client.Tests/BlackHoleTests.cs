@@ -24,8 +24,9 @@ public sealed class BlackHoleTests : IDisposable
     [InlineData("grant", 1.3)]
     [InlineData("leader", 1.3)]
     [InlineData("default", 5.3)]
-    [InlineData("lock", 3.5)]
-    [InlineData("semaphore", 3.5)]
+    [InlineData("lock", 1.3)]
+    [InlineData("short lock", 1.3)]
+    [InlineData("semaphore", 1.3)]
     public async Task A_timeout_holds(string call, double secondsMax)
     {
         _clock.IsWatched.Value = true;
@@ -42,6 +43,7 @@ public sealed class BlackHoleTests : IDisposable
                 "leader" => new LeaderElection(client, "e").LeaderAsync(options),
                 "default" => client.GetAsync("k"),
                 "lock" => new DistributedLock(client, "l").TryAcquireAsync(Second),
+                "short lock" => new DistributedLock(client, "l").TryAcquireAsync(Second / 100),
                 _ => new DistributedSemaphore(client, "s", 2).TryAcquireAsync(Second),
             };
 
@@ -55,6 +57,45 @@ public sealed class BlackHoleTests : IDisposable
             Assert.True(failure.IsSafeToRetry || call is "grant", $"{failure}");
             Assert.InRange(_clock.GetElapsedTime(began).TotalSeconds, 0.9, secondsMax);
         }
+    }
+
+    [Theory]
+    [InlineData(3_000, 100, false, 3_000)]
+    [InlineData(3_000, 100, true, 3_250)]
+    [InlineData(100, 900, false, 1_900)]
+    [InlineData(100, 900, true, 1_150)]
+    [InlineData(0, 900, false, null)]
+    [InlineData(-1, 900, true, null)]
+    public void A_wait_for_a_lock_outlasts_its_time_only_by_the_grace_of_a_request(
+        int waitMs, int responseMs, bool isHeld, int? expectedMs)
+    {
+        var options = new KvorumClientOptions { Endpoints = [], Time = _clock };
+        using var limit = new WaitLimit(TimeSpan.FromMilliseconds(waitMs), options);
+        _clock.Advance(TimeSpan.FromMilliseconds(responseMs));
+        (isHeld ? (Action)limit.OnHeld : limit.OnResponse)();
+
+        var ms = responseMs;
+        for (; !limit.GivenUp.IsCancellationRequested && ms < 10_000; ms += 50)
+        {
+            _clock.Advance(TimeSpan.FromMilliseconds(50));
+        }
+
+        Assert.Equal(expectedMs ?? 10_000, ms);
+    }
+
+    [Fact]
+    public async Task A_wait_that_ends_before_its_request_says_why_the_attempts_fail()
+    {
+        _clock.IsWatched.Value = true;
+        using var client = Connect(isByName: false);
+        _hole.Stop();
+        var waiting = new DistributedLock(client, "l").TryAcquireAsync(Second);
+        await Wait.UntilAsync("a failed attempt", Wait.Usual, () => _clock.HasTimer(Failover.RoundPause));
+
+        _clock.Advance(Second);
+
+        var failure = await Assert.ThrowsAsync<KvorumUnavailableException>(() => waiting.WaitAsync(Wait.Usual));
+        Assert.Contains("refused", failure.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -90,6 +131,7 @@ public sealed class BlackHoleTests : IDisposable
         Resolve = (_, _) => new TaskCompletionSource<IEnumerable<IPAddress>>().Task,
         PingInterval = TimeSpan.FromHours(1),
         Time = _clock,
+        DisposalWait = Second / 50,
     });
 
     /// <summary>Moves only to the next timer, so time does not pass while the client is busy.</summary>
@@ -110,6 +152,8 @@ public sealed class BlackHoleTests : IDisposable
 
             return timer;
         }
+
+        public bool HasTimer(TimeSpan due) => _due.Contains(GetUtcNow() + due);
 
         public void Jump() => SetUtcNow(_due.Where(due => due > GetUtcNow()).DefaultIfEmpty(GetUtcNow()).Min());
     }

@@ -21,18 +21,25 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     private readonly WriteSessions _sessions = new();
 
     private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationTokenSource _closed = new();
 
     private LeaseGuard? _leases;
     private EndpointPool? _pool;
 
-    public EndpointPool Pool => _pool ?? LazyInitializer.EnsureInitialized(ref _pool, () => new(options, Closing));
+    /// <summary>The call of the last attempt, if that failed.</summary>
+    private volatile Call? _failing;
+
+    public EndpointPool Pool => _pool ?? LazyInitializer.EnsureInitialized(ref _pool, () => new(options, Closed));
 
     public Login Login { get; } = new(options);
 
     public LeaseGuard Leases => LazyInitializer.EnsureInitialized(ref _leases, () => new LeaseGuard(this, options));
 
-    /// <summary>Fires when the client is closed.</summary>
+    /// <summary>Fires when the client's disposal begins.</summary>
     public CancellationToken Closing => _closing.Token;
+
+    /// <summary>Fires when the disposal no longer waits for the cluster.</summary>
+    public CancellationToken Closed => _closed.Token;
 
     public TimeProvider Time => options.Time;
 
@@ -46,19 +53,25 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel,
         Action? onData = null)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), cancel);
+        RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancel);
 
     /// <summary>A write to the key space: however often it is sent, it takes effect once.</summary>
     public Task<TResponse> WriteAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), cancel);
+        RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancel);
 
     /// <summary>A change that does no more when it comes twice.</summary>
     public Task<TResponse> RepeatableAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
-        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), cancel);
+        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancel);
+
+    /// <summary>A repeatable change that goes on while the client is being disposed.</summary>
+    public Task<TResponse> UntilClosedAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout)
+        where TResponse : class, IMessage<TResponse> =>
+        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closed, CancellationToken.None);
 
     /// <summary>Returns the first final response, which may be an error; access errors throw.</summary>
     public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
@@ -78,9 +91,16 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
     }
 
+    /// <summary>For a caller that gives up while its request goes on. It says why attempts are failing.</summary>
+    public KvorumUnavailableException TimedOut(string message) => _failing?.Unavailable(message) ?? new(message);
+
+    /// <summary>Ends all calls but those of <see cref="UntilClosedAsync"/>.</summary>
+    public void BeginClosing() => _closing.Cancel();
+
     public void Dispose()
     {
-        _closing.Cancel(); // Not disposed: watches and leases may still look at it.
+        _closing.Cancel(); // Not disposed: watches and leases may still look at them.
+        _closed.Cancel();
         Pool.Dispose();
     }
 
@@ -114,7 +134,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     public static FailureCauses CausesOf(string detail) =>
         detail.StartsWith(QuotaExceeded, StringComparison.Ordinal) ? FailureCauses.QuotaExceeded : FailureCauses.None;
 
-    private static ObjectDisposedException Disposed() =>
+    public static ObjectDisposedException Disposed() =>
         new(nameof(KvorumClient), "The client was disposed; a pending write may have been applied.");
 
     private async Task<RestResponse> RunAsync(RestRequest request, CancellationToken cancel)
@@ -156,7 +176,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     private async Task<TResponse> RunAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, CallClock clock,
-        CancellationToken cancel)
+        CancellationToken closing, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse>
     {
         if (request.CalculateSize() is var size and > RequestBytesMax)
@@ -169,7 +189,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(clock.Limit, TimeSpan.Zero, "timeout");
         using var span = CallSpans.Start(method.Service, method.Name);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, closing);
         var call = new Call(method.Name, isWrite, clock, end.Token)
         {
             IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
@@ -189,7 +209,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             _sessions.Return(call.Stamp.Value);
             return answer;
         }
-        catch (OperationCanceledException) when (Closing.IsCancellationRequested && !cancel.IsCancellationRequested)
+        catch (OperationCanceledException) when (closing.IsCancellationRequested && !cancel.IsCancellationRequested)
         {
             throw error = Disposed();
         }
@@ -358,6 +378,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             History.Observe(sent, header.ClusterId, header.Revision, attempt.Hints, call.IsLinearizable);
         }
 
+        _failing = null;
         call.Endpoints[endpoint].Outage.Served(Logger, call.Endpoints[endpoint].Name, call.NeedsQuorum);
         if (leader is null || !Pool.PreferLeader(leader))
         {
@@ -374,6 +395,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         var note = options.Endpoints.Where(url => EndpointUrl.Plain(url) == call.Endpoints[endpoint].Url)
             .Select(EndpointUrl.GuessedPortNote).FirstOrDefault();
         call.Failed(endpoint, outcome, note is null ? problem : $"{reason}. {note}", causes);
+        _failing = call;
         call.Span?.CountFailedAttempt();
         call.Clock.OnAttemptFailed();
         if (attempt.IsTimedOut && call.Clock.Used >= call.Clock.Limit)
@@ -445,9 +467,10 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public KvorumClientException GaveUp() => Failover.MayBeApplied
             ? Unknown()
-            : new KvorumUnavailableException(
-                $"No endpoint could serve the request in time; nothing was changed.{Problems()}")
-            { Causes = Causes() };
+            : Unavailable("No endpoint could serve the request in time; nothing was changed.");
+
+        public KvorumUnavailableException Unavailable(string message) =>
+            new($"{message}{Problems()}") { Causes = Causes() };
 
         public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
             "The outcome is unknown: the write may have been applied, or may still be. Retry only if repeating it is "

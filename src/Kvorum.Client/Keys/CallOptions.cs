@@ -82,6 +82,15 @@ public sealed record PutOptions : CallOptions
     public TimeSpan? Ttl { get; init; }
 }
 
+/// <summary>Options for granting a lease that the client renews.</summary>
+public sealed record LeaseOptions : CallOptions
+{
+    /// <summary>
+    /// Disposing the client fires the lease's <c>Lost</c> token and revokes it. By default the lease is left to expire.
+    /// </summary>
+    public bool EndsWithClient { get; init; }
+}
+
 /// <summary>How fresh a read must be.</summary>
 public readonly record struct ReadConsistency
 {

@@ -23,7 +23,7 @@ public sealed class Lease : IAsyncDisposable
     private static readonly TimeSpan CallbackWaitMax = TimeSpan.FromSeconds(1);
 
     private readonly Caller _caller;
-    private readonly AbandonedLeases _abandoned;
+    private readonly ClientLeases _leases;
     private readonly CancellationTokenSource _stop;
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationToken _replaced;
@@ -36,10 +36,10 @@ public sealed class Lease : IAsyncDisposable
     /// <summary><see cref="Lost"/> fired because of a release, not a loss.</summary>
     private volatile bool _isReleased;
 
-    internal Lease(Caller caller, AbandonedLeases abandoned, long id, TimeSpan ttl, long grantedAt)
+    internal Lease(Caller caller, ClientLeases leases, long id, TimeSpan ttl, long grantedAt)
     {
         _caller = caller;
-        _abandoned = abandoned;
+        _leases = leases;
         Id = id;
         Ttl = ttl;
         _renewedAt = grantedAt;
@@ -104,11 +104,11 @@ public sealed class Lease : IAsyncDisposable
         await AnnounceReleaseAsync().ConfigureAwait(false);
         if (_isReleased || IsReplaced)
         {
-            await _abandoned.RevokeAsync(Id).ConfigureAwait(false);
+            await _leases.RevokeAsync(Id).ConfigureAwait(false);
         }
         else
         {
-            _abandoned.Add(Id); // It may exist, but the cluster is probably unreachable.
+            _leases.Abandon(Id); // It may exist, but the cluster is probably unreachable.
         }
     }
 
@@ -136,6 +136,7 @@ public sealed class Lease : IAsyncDisposable
         }
 
         _caller.Leases.Remove(this);
+        _leases.Forget(Id); // Its holder may never dispose it.
         _caller.Logger.LeaseLost(ToString(), reason);
         try
         {

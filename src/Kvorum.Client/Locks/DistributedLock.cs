@@ -61,8 +61,8 @@ public sealed class DistributedLock
     /// </summary>
     /// <returns>The held lock, or null on timeout.</returns>
     /// <remarks>
-    /// After the wait, a request that gets no response within a second ends the call. With zero, the client's timeout
-    /// applies.
+    /// It ends on time also in an outage, but each request gets at least a second. With zero, the client's timeout
+    /// applies to each request.
     /// </remarks>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>

@@ -3,6 +3,8 @@ namespace Kvorum.Client;
 /// <summary>Work that needs a lease, and begins anew with another one when the lease ends under it.</summary>
 internal static class LeasedWork
 {
+    private static readonly LeaseOptions Own = new() { EndsWithClient = true };
+
     /// <param name="work">
     /// Its token fires when the caller gives up or the lease ends. What it gives owns the lease; null gives it back.
     /// </param>
@@ -17,17 +19,17 @@ internal static class LeasedWork
     {
         Lease? last = null;
         return client.ThroughOutagesAsync(
-            () => RunAsync(client.Options, NextLeaseAsync, work, cancel), cancel, limit?.Over ?? default);
+            () => RunAsync(client, NextLeaseAsync, work, limit, cancel), cancel, limit?.Over ?? default);
 
-        async Task<Lease> NextLeaseAsync() =>
-            last = await GrantAsync(client, ttl, last, limit, cancel).ConfigureAwait(false);
+        async Task<Lease> NextLeaseAsync() => last = await GrantAsync(client, ttl, last, cancel).ConfigureAwait(false);
     }
 
     private static async Task<T?> RunAsync<T>(
-        KvorumClientOptions options, Func<Task<Lease>> grant, Func<Lease, CancellationToken, Task<T?>> work,
+        KvorumClient client, Func<Task<Lease>> grant, Func<Lease, CancellationToken, Task<T?>> work, WaitLimit? limit,
         CancellationToken cancel)
         where T : class
     {
+        var options = client.Options;
         while (true)
         {
             var lease = await grant().ConfigureAwait(false);
@@ -40,7 +42,7 @@ internal static class LeasedWork
                 return done;
             }
             catch (Exception e) when (
-                !cancel.IsCancellationRequested && HasEnded(lease)
+                !cancel.IsCancellationRequested && !client.IsClosing && HasEnded(lease)
                 && e is OperationCanceledException or KvorumRefusedException)
             {
                 // This program was paused, or the cluster away, for longer than the lease lasts.
@@ -65,7 +67,7 @@ internal static class LeasedWork
                 {
                     // Its keys go, also one whose put is not known. If that takes longer, it goes on unattended.
                     var grace = isUnreachable && options.WaitsThroughOutages ? TimeSpan.Zero : options.WaitGrace;
-                    await lease.DisposeAsync().AsTask().WaitAsync(grace, options.Time, CancellationToken.None)
+                    await lease.DisposeAsync().AsTask().WaitAsync(grace, options.Time, limit?.GivenUp ?? default)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
             }
@@ -74,23 +76,21 @@ internal static class LeasedWork
 
     /// <param name="former">It may have outlived an outage, and the caller would wait behind its own key.</param>
     private static async Task<Lease> GrantAsync(
-        KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
+        KvorumClient client, TimeSpan ttl, Lease? former, CancellationToken cancel)
     {
         try
         {
             if (former is { IsReplaced: false })
             {
-                await client.RevokeLeaseAsync(former.Id, Options(), cancel).ConfigureAwait(false);
+                await client.RevokeLeaseAsync(former.Id, options: null, cancel).ConfigureAwait(false);
             }
 
-            return await client.GrantLeaseAsync(ttl, Options(), cancel).ConfigureAwait(false);
+            return await client.GrantLeaseAsync(ttl, Own, cancel).ConfigureAwait(false);
         }
         catch (KvorumOutcomeUnknownException e)
         {
             throw Unavailable(e);
         }
-
-        CallOptions Options() => new() { Timeout = limit?.RequestTimeout };
     }
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>

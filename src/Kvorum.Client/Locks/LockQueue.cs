@@ -29,13 +29,11 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     {
         using var limit = new WaitLimit(wait, client.Options);
         using var span = LockSpans.Start(Kind);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.GivenUp);
         Lease? waiting = null;
         try
         {
-            var place = await LeasedWork.RunAsync(
-                client, ttl, (lease, either) => AcquireAsync(lease, value, limit, () => waiting = lease, either),
-                cancel, limit)
-                .ConfigureAwait(false);
+            var place = await RunAsync().ConfigureAwait(false);
             span?.SetOutcome(isAcquired: place is not null);
             return place;
         }
@@ -50,6 +48,25 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         {
             span?.SetError(e);
             throw;
+        }
+
+        async Task<LockPlace?> RunAsync()
+        {
+            try
+            {
+                return await LeasedWork.RunAsync(
+                    client, ttl, (lease, either) => AcquireAsync(lease, value, limit, () => waiting = lease, either),
+                    end.Token, limit)
+                    .ConfigureAwait(false);
+            }
+            catch (OperationCanceledException e) when (e.Hides(cancel))
+            {
+                throw e.With(cancel);
+            }
+            catch (OperationCanceledException) when (limit.GivenUp.IsCancellationRequested)
+            {
+                throw client.TimedOut("No endpoint responded within the wait; nothing is held, and a retry is safe.");
+            }
         }
     }
 
@@ -82,7 +99,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         Lease lease, Bytes? value, WaitLimit limit, Action onHeld, CancellationToken cancel)
     {
         Bytes key = $"{name}/{lease}";
-        var token = await EnterAsync(lease, key, value, limit, cancel).ConfigureAwait(false);
+        limit.OnResponse();
+        var token = await EnterAsync(lease, key, value, cancel).ConfigureAwait(false);
+        limit.OnResponse();
         var options = new ListOptions
         {
             Order = KeyOrder.CreateRevision,
@@ -94,8 +113,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         for (var onWaiting = OnWaiting; ; onWaiting = null)
         {
             var isLastLook = limit.Over.IsCancellationRequested;
-            var (places, revision) = await ListAsync(options with { Timeout = limit.RequestTimeout }, cancel)
-                .ConfigureAwait(false);
+            var (places, revision) = await ListAsync(options, cancel).ConfigureAwait(false);
             if (places.Count == 0 || places[0].Key != key || lease.IsReplaced)
             {
                 lease.Lose($"the key {key} was deleted or restored");
@@ -108,6 +126,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
                 return new LockPlace(lease, key, token, revision);
             }
 
+            limit.OnHeld();
             if (isLastLook)
             {
                 return null;
@@ -123,7 +142,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// A candidate describes itself beside <c>NAME/</c>: etcd's clients take every key under it for a candidate.
     /// </summary>
     /// <returns>The revision that created the key.</returns>
-    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancel)
+    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, CancellationToken cancel)
     {
         Bytes claim = LockClaim.Of(value is null ? Kind : "election", holdersMax, client.Time.GetUtcNow());
         if (value is { } published && !_isClaimRefused)
@@ -141,7 +160,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             }
         }
 
-        var options = new PutOptions { LeaseId = lease.Id, Timeout = limit.RequestTimeout };
+        var options = new PutOptions { LeaseId = lease.Id };
         return await client.PutAsync(key, value ?? claim, options, cancel).ConfigureAwait(false);
     }
 

@@ -1,31 +1,48 @@
 namespace Kvorum.Client;
 
-/// <summary>How long a caller waits for a lock, and what that leaves for each request.</summary>
-/// <param name="wait">Zero for one attempt; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
-internal sealed class WaitLimit(TimeSpan wait, KvorumClientOptions options) : IDisposable
+/// <summary>How long a caller waits for a lock, and for the responses that are still missing then.</summary>
+internal sealed class WaitLimit : IDisposable
 {
-    /// <summary><see cref="Failover"/> gives the first endpoint half, and a distant one needs 1.6 s.</summary>
-    private static readonly TimeSpan RequestTimeoutMin = TimeSpan.FromMilliseconds(3_200);
+    /// <summary>The longest delay of the framework's timers.</summary>
+    private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(uint.MaxValue - 1);
 
-    private readonly CancellationTokenSource _over = new(wait, options.Time);
-    private readonly long _beganAt = options.Time.GetTimestamp();
+    private readonly TimeSpan _wait;
+    private readonly KvorumClientOptions _options;
+    private readonly long _beganAt;
+    private readonly CancellationTokenSource _over;
+    private readonly CancellationTokenSource _givenUp;
 
+    /// <param name="wait">Zero for one attempt; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
+    public WaitLimit(TimeSpan wait, KvorumClientOptions options)
+    {
+        (_wait, _options, _beganAt) = (wait, options, options.Time.GetTimestamp());
+        _over = new CancellationTokenSource(wait, options.Time);
+        _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, options.WaitGrace), options.Time);
+    }
+
+    /// <summary>The wait is over: no more retries, and one last look.</summary>
     public CancellationToken Over => _over.Token;
 
     /// <summary>
-    /// The timeout of the next request; null for the client's. It has a minimum, so that a short wait still acquires a
-    /// free lock in a distant cluster, or past a frozen node. The first request that fails after the wait ends it.
+    /// The caller returns without the missing responses. It never fires for a single attempt, which the client's
+    /// timeout limits, nor for a command, which cannot clean up in the background.
     /// </summary>
-    public TimeSpan? RequestTimeout
+    public CancellationToken GivenUp => _givenUp.Token;
+
+    /// <summary>The next request gets its grace, so that a short wait acquires a free lock over a slow link.</summary>
+    public void OnResponse() => _givenUp.CancelAfter(DelayOf(TimeSpan.Zero, _options.WaitGrace));
+
+    /// <summary>The lock is held, so there is a result without the last look.</summary>
+    public void OnHeld() => _givenUp.CancelAfter(DelayOf(_options.WaitGrace / 4, _options.WaitGrace / 4));
+
+    public void Dispose()
     {
-        get
-        {
-            var left = wait - options.Time.GetElapsedTime(_beganAt);
-            var limit = options.WaitGrace + (left > TimeSpan.Zero ? left : TimeSpan.Zero);
-            limit = limit > RequestTimeoutMin ? limit : RequestTimeoutMin;
-            return wait > TimeSpan.Zero && limit < options.Timeout ? limit : null;
-        }
+        _over.Dispose();
+        _givenUp.Dispose();
     }
 
-    public void Dispose() => _over.Dispose();
+    private TimeSpan DelayOf(TimeSpan afterWait, TimeSpan min) => _wait > TimeSpan.Zero && _options.WaitsThroughOutages
+        ? TimeSpan.FromTicks(
+            Math.Clamp((_wait + afterWait - _options.Time.GetElapsedTime(_beganAt)).Ticks, min.Ticks, DelayMax.Ticks))
+        : Timeout.InfiniteTimeSpan;
 }

@@ -80,6 +80,9 @@ public sealed record KvorumClientOptions
         init;
     }
 
+    /// <summary>How long disposing the client waits for its revocations, in real time.</summary>
+    internal TimeSpan DisposalWait { get; init; } = TimeSpan.FromSeconds(1);
+
     /// <summary>Looks up the addresses of a <c>dns+</c> endpoint.</summary>
     internal Func<Uri, CancellationToken, Task<IEnumerable<IPAddress>>> Resolve { get; init; } =
         EndpointUrl.ResolveAsync;

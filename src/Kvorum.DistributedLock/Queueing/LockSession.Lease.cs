@@ -84,7 +84,8 @@ internal sealed partial class LockSession
 
     private async Task<Lease> GrantAsync()
     {
-        var lease = await _client.GrantLeaseAsync(_ttl).ConfigureAwait(false);
+        var lease = await _client.GrantLeaseAsync(_ttl, new LeaseOptions { EndsWithClient = true })
+            .ConfigureAwait(false);
         lock (_gate)
         {
             _lease = lease;

@@ -3,11 +3,13 @@ namespace Kvorum.Client.Tests;
 /// <summary>One participant's use of every collection, of watches and of leases.</summary>
 internal sealed class CampaignCollections(KvorumClient client, TimeSpan ttl, CampaignLedger ledger)
 {
+    private static readonly LeaseOptions Tied = new() { EndsWithClient = true };
+
     private readonly DistributedCounter _counter = new(client, "c/counter");
     private readonly DistributedList<long> _list = new(client, "c/list");
     private readonly DistributedSet<long> _set = new(client, "c/set");
     private readonly DistributedQueue<long> _jobs = new(client, "c/jobs", ttl);
-    private readonly DistributedQueue<long> _notes = new(client, "c/notes", ttl);
+    private readonly DistributedQueue<long> _notes = new(client, "c/notes", ttl) { AttemptsMax = 2 };
     private readonly List<ListItem<long>> _followed = [];
     private DistributedDictionary<long>? _copy;
 
@@ -21,10 +23,10 @@ internal sealed class CampaignCollections(KvorumClient client, TimeSpan ttl, Cam
         new("dictionary", UpdateAsync),
         new("enqueue", (_, cancel) => ledger.WriteAsync("jobs", id => _jobs.EnqueueAsync(id, cancel))),
         new("take", TakeAsync),
-        new("note", (_, cancel) => ledger.WriteAsync("notes", id => _notes.EnqueueAsync(id, cancel))),
+        new("note", NoteAsync),
         new("dequeue", async (_, cancel) => ledger.RequireOnce("notes", await _notes.DequeueAsync(cancel))),
         new("watch", WatchAsync),
-        new("lease", async (_, cancel) => await (await client.GrantLeaseAsync(ttl, cancel: cancel)).DisposeAsync()),
+        new("lease", async (_, cancel) => await (await client.GrantLeaseAsync(ttl, Tied, cancel)).DisposeAsync()),
     ];
 
     public IEnumerable<long> Followed => _followed.Select(item => item.Value);
@@ -56,6 +58,11 @@ internal sealed class CampaignCollections(KvorumClient client, TimeSpan ttl, Cam
             await job.CompleteAsync([Step.Put($"c/done/{job.Value}", "")], CancellationToken.None);
         }
     }
+
+    /// <summary>Some are unreadable, and must hold up no other, also at a full quota.</summary>
+    private Task NoteAsync(Random chance, CancellationToken cancel) => chance.Next(8) == 0
+        ? new DistributedQueue<string>(client, "c/notes").EnqueueAsync("no number", cancel)
+        : ledger.WriteAsync("notes", id => _notes.EnqueueAsync(id, cancel));
 
     private async Task AddToSetAsync(Random chance, CancellationToken cancel)
     {

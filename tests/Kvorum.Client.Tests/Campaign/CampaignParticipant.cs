@@ -12,13 +12,19 @@ internal sealed class CampaignParticipant : IDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<string, bool> _unproven = new();
     private readonly Dictionary<string, Task> _loops;
+
+    /// <summary>Its disposal tells the cluster nothing, so its short leases must expire.</summary>
+    private readonly bool _isCrashing;
+
     private volatile bool _isClientDisposed;
 
     public CampaignParticipant(string nodeUrl, TimeSpan ttl, KvorumClient judge, CampaignLedger ledger, Random chance)
     {
         _ledger = ledger;
         Link = new FrozenLink(nodeUrl);
-        Client = new KvorumClient($"Endpoints={Link.Url},{Link.Url};Timeout=2s");
+        var options = KvorumClientOptions.Parse($"Endpoints={Link.Url},{Link.Url};Timeout=2s");
+        _isCrashing = ttl < Wait.Usual;
+        Client = new KvorumClient(options with { DisposalWait = _isCrashing ? TimeSpan.FromTicks(1) : Wait.Usual });
         Collections = new CampaignCollections(Client, ttl, ledger);
         _loops = Collections.Operations.Concat(new CampaignLocks(Client, ttl, judge, ledger).Operations)
             .ToDictionary(operation => operation.Name, operation => RepeatAsync(operation, new Random(chance.Next())));
@@ -53,7 +59,12 @@ internal sealed class CampaignParticipant : IDisposable
     public async Task DisposeClientAsync()
     {
         _isClientDisposed = true;
-        Client.Dispose();
+        if (_isCrashing)
+        {
+            Link.Cut();
+        }
+
+        await Client.DisposeAsync();
         await RequireEndAsync();
         await Collections.CloseAsync().WaitAsync(Wait.Usual);
         await Wait.UntilAsync("a disposed client's connections to close", Wait.Usual, () => Link.Connections == 0);

@@ -4,7 +4,8 @@ namespace Kvorum.Client.Tests;
 
 /// <summary>
 /// Three participants under faults, and the checks afterwards. Two have leases of an hour, so whatever they leave
-/// behind stays, and blocks the others. The third has short leases, and its client is disposed at random.
+/// behind stays, and blocks the others. The third is replaced at random: by turns it has such leases and is disposed,
+/// or has short ones and crashes.
 /// </summary>
 internal sealed class CampaignRun : IDisposable
 {
@@ -19,13 +20,14 @@ internal sealed class CampaignRun : IDisposable
     private readonly KvorumClient _judge;
     private readonly CampaignParticipant[] _lasting;
     private CampaignParticipant _brief;
+    private int _replacements;
 
     public CampaignRun(ClusterNode node, CampaignLedger ledger, Random chance)
     {
         (_node, _ledger, _chance) = (node, ledger, chance);
         _judge = new KvorumClient($"Endpoints={node.ClientUrl};Timeout=60s;PingInterval=30s");
         _lasting = [Join(TimeSpan.FromHours(1)), Join(TimeSpan.FromHours(1))];
-        _brief = Join(TimeSpan.FromSeconds(2));
+        _brief = Join(TimeSpan.FromHours(1));
     }
 
     private enum Fault
@@ -112,7 +114,7 @@ internal sealed class CampaignRun : IDisposable
                 await Task.Delay(lasts / 2);
                 await _brief.DisposeClientAsync();
                 _brief.Dispose();
-                _brief = Join(TimeSpan.FromSeconds(2));
+                _brief = Join(++_replacements % 2 == 0 ? TimeSpan.FromHours(1) : TimeSpan.FromSeconds(2));
                 break;
         }
     }

@@ -1,0 +1,246 @@
+using System.Security.Cryptography;
+using V3 = Kvorum.Protocol.Etcd;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// Grants a client's leases, and revokes those that nobody uses: in the background until the cluster confirms it, and a
+/// last time when the client is disposed. Thread-safe.
+/// </summary>
+internal sealed class ClientLeases(Caller caller)
+{
+    /// <summary>Further ones are left to expire.</summary>
+    private const int WaitingMax = 10_000;
+
+    private const int ClosingCallsMax = 64;
+
+    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+    private static readonly Func<Task> Nothing = static () => Task.CompletedTask;
+
+    private readonly object _lock = new();
+    private readonly Queue<long> _waiting = [];
+
+    /// <summary>The leases that must not outlive the client, each with what must precede its revocation.</summary>
+    private readonly Dictionary<long, Func<Task>> _ending = [];
+
+    /// <summary>
+    /// An id of our own, so that a grant that is sent twice does not leave a lease behind that nobody knows.
+    /// </summary>
+    public static long DrawId() =>
+        Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
+
+    public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancel)
+    {
+        var (id, asked) = (DrawId(), caller.Time.GetTimestamp());
+        var granted = await GrantAsync(id, ttl, options?.Timeout, cancel).ConfigureAwait(false);
+        var lease = new Lease(caller, this, id, granted, asked);
+        Assign(id, options is LeaseOptions { EndsWithClient: true } ? lease.AnnounceReleaseAsync : null);
+        return lease;
+    }
+
+    public async Task<long> GrantFixedAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
+    {
+        await GrantAsync(id, ttl, options?.Timeout, cancel).ConfigureAwait(false);
+        Assign(id, beforeEnd: null);
+        return id;
+    }
+
+    /// <summary>Tries now for the client's timeout, and afterwards in the background.</summary>
+    public async Task RevokeAsync(long id)
+    {
+        lock (_lock)
+        {
+            _ending.TryAdd(id, Nothing);
+        }
+
+        if (!await TryRevokeAsync(id).ConfigureAwait(false))
+        {
+            Abandon(id);
+        }
+    }
+
+    /// <summary>Revokes in the background, one lease at a time.</summary>
+    public void Abandon(long id)
+    {
+        lock (_lock)
+        {
+            if (_waiting.Count == WaitingMax)
+            {
+                _ending.Remove(id);
+                return;
+            }
+
+            _ending.TryAdd(id, Nothing);
+            _waiting.Enqueue(id);
+            if (_waiting.Count == 1)
+            {
+                // Outside the trace of whichever caller gave up first.
+                ThreadPool.UnsafeQueueUserWorkItem(first => _ = RevokeWaitingAsync(first), id, preferLocal: false);
+            }
+        }
+    }
+
+    /// <summary>The client's disposal need not revoke it.</summary>
+    public void Forget(long id)
+    {
+        lock (_lock)
+        {
+            _ending.Remove(id);
+        }
+    }
+
+    /// <summary>Ends the client's calls, tells the holders, and then revokes. The task never fails.</summary>
+    /// <param name="limit">How long the caller waits before it closes the connections.</param>
+    public Task CloseAsync(TimeSpan limit)
+    {
+        caller.BeginClosing();
+        KeyValuePair<long, Func<Task>>[] ending;
+        lock (_lock)
+        {
+            ending = [.. _ending];
+        }
+
+        // Those that are ready go first, so that a hanging grant or callback holds up no other lease.
+        var left = ending.Select(one => (Id: one.Key, Ready: one.Value())).OrderBy(one => !one.Ready.IsCompleted);
+        var options = new ParallelOptions { MaxDegreeOfParallelism = ClosingCallsMax };
+        return ending.Length == 0 ? Task.CompletedTask : Parallel.ForEachAsync(left.ToList(), options, async (one, _) =>
+        {
+            await one.Ready.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await TryRevokeAsync(one.Id, limit).ConfigureAwait(false);
+        });
+    }
+
+    /// <param name="beforeEnd">Null if the lease may outlive the client.</param>
+    /// <exception cref="ObjectDisposedException">It is too late for that.</exception>
+    private void Assign(long id, Func<Task>? beforeEnd)
+    {
+        lock (_lock)
+        {
+            RequireOpen();
+            _ending.Remove(id);
+            if (beforeEnd is not null)
+            {
+                _ending.Add(id, beforeEnd);
+            }
+        }
+    }
+
+    private void RequireOpen()
+    {
+        if (caller.Closing.IsCancellationRequested)
+        {
+            throw Caller.Disposed();
+        }
+    }
+
+    /// <summary>Cancelling ends only the wait, because a revocation could overtake a cancelled request.</summary>
+    /// <returns>The time to live that was granted.</returns>
+    private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, TimeSpan? timeout, CancellationToken cancel)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
+        cancel.ThrowIfCancellationRequested();
+        var sent = new TaskCompletionSource<Task>();
+        Assign(id, sent.Task.Unwrap);
+        var granting = SendGrantAsync(id, (long)Math.Ceiling(ttl.TotalSeconds), timeout);
+        sent.SetResult(granting);
+        try
+        {
+            var granted = await granting.MayBeAbandoned().WaitAsync(cancel).ConfigureAwait(false);
+            RequireOpen();
+            return granted;
+        }
+        catch (OperationCanceledException)
+        {
+            _ = AbandonAfterAsync(id, granting);
+            throw;
+        }
+    }
+
+    private async Task AbandonAfterAsync(long id, Task granting)
+    {
+        await granting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (granting.IsCompletedSuccessfully)
+        {
+            Abandon(id);
+        }
+    }
+
+    /// <summary>If it fails, the lease does not exist or will be revoked.</summary>
+    private async Task<TimeSpan> SendGrantAsync(long id, long seconds, TimeSpan? timeout)
+    {
+        var exists = false;
+        try
+        {
+            try
+            {
+                var grant = new V3.LeaseGrantRequest { TTL = seconds, ID = id };
+                var answer = await caller.UntilClosedAsync(EtcdMethods.LeaseGrant, grant, timeout)
+                    .ConfigureAwait(false);
+                return TimeSpan.FromSeconds(answer.TTL);
+            }
+            catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
+            {
+                exists = true; // Of 2^63 ids nobody else has drawn this one: our own grant was sent twice.
+            }
+
+            var find = new V3.LeaseTimeToLiveRequest { ID = id };
+            var found = await caller.ReadAsync(EtcdMethods.LeaseTimeToLive, find, timeout, CancellationToken.None)
+                .ConfigureAwait(false);
+            return found.TTL < 0
+                ? throw new KvorumUnavailableException("The lease expired before its grant was confirmed.")
+                : TimeSpan.FromSeconds(found.GrantedTTL);
+        }
+        catch (Exception e) when (exists || e is KvorumOutcomeUnknownException)
+        {
+            Abandon(id);
+            throw;
+        }
+        catch
+        {
+            Forget(id);
+            throw;
+        }
+    }
+
+    private async Task RevokeWaitingAsync(long id)
+    {
+        while (true)
+        {
+            while (!await TryRevokeAsync(id).ConfigureAwait(false))
+            {
+                await Task.Delay(RetryPause, caller.Time, caller.Closed)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            lock (_lock)
+            {
+                _waiting.Dequeue();
+                if (!_waiting.TryPeek(out id))
+                {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// <returns>False if another try may help.</returns>
+    private async Task<bool> TryRevokeAsync(long id, TimeSpan? timeout = null)
+    {
+        try
+        {
+            await caller.UntilClosedAsync(EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, timeout)
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+        {
+            return false;
+        }
+        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
+        {
+            // It is gone, or nothing more can be done.
+        }
+
+        Forget(id);
+        return true;
+    }
+}
