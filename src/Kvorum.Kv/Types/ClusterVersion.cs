@@ -27,6 +27,9 @@ public static class ClusterVersion
     /// <summary>The work limit counts only what a transaction examines, and its default is higher.</summary>
     public const int ActualWork = 7;
 
+    /// <summary>The engine on RocksDB may store large values compressed.</summary>
+    public const int CompressedValues = 8;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => ActualWork;
+    public static int Latest => CompressedValues;
 }
