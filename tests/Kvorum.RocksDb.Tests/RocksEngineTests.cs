@@ -7,6 +7,7 @@ namespace Kvorum.RocksDb.Tests;
 public sealed class RocksEngineTests : EngineContractTests, IDisposable
 {
     private readonly TestDirectory _directory = new();
+    private int _engines;
 
     public void Dispose() => _directory.Dispose();
 
@@ -30,5 +31,5 @@ public sealed class RocksEngineTests : EngineContractTests, IDisposable
         Assert.InRange(view.HistorySteps, 10, 250);
     }
 
-    protected override IEngine Open() => _directory.OpenNew();
+    protected override IEngine Open() => TestDirectory.OpenRoomy(Path.Combine(_directory.Path, $"{++_engines}"));
 }

@@ -18,6 +18,14 @@ internal sealed class TestDirectory : IDisposable
 
     public string Path { get; }
 
+    /// <summary>An engine that compresses large values once the version allows it and its sizes are counted.</summary>
+    public static IEngine OpenRoomy(string path)
+    {
+        var engine = RocksEngine.Open(path, Options with { CachedDataBytesMax = 0 });
+        engine.LimitWaste(1L << 40);
+        return engine;
+    }
+
     public IEngine OpenNew() => RocksEngine.Open(System.IO.Path.Combine(Path, $"{++_engines}"), Options);
 
     /// <summary>The rows of some tables of the closed engine in <see cref="Path"/>, in hexadecimal.</summary>

@@ -111,7 +111,7 @@ internal sealed unsafe class Database
         return copy;
     }
 
-    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
+    /// <summary>Reads a <see cref="StoredValue"/>. False unless it exists and fills the destination.</summary>
     public bool TryCopy(nint readOptions, ReadOnlySpan<byte> key, Span<byte> destination)
     {
         if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
@@ -119,7 +119,7 @@ internal sealed unsafe class Database
             return false;
         }
 
-        var isCopied = value.Length == destination.Length && value.TryCopyTo(destination);
+        var isCopied = StoredValue.TryCopy(value, destination);
         Native.rocksdb_pinnableslice_destroy(slice);
         return isCopied;
     }
