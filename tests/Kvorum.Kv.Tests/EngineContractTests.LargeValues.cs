@@ -14,9 +14,7 @@ public abstract partial class EngineContractTests
     public void Scans_find_each_large_value_among_old_versions_at_every_revision(string versions)
     {
         using var script = new EngineScript(Open());
-        script.Engine.UseClusterVersion(ClusterVersion.Latest);
-        script.Maintain();
-        script.Publish();
+        script.UseLatestLayout();
         var rows = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var states = new List<(long Revision, string[] Rows)>();
         foreach (var (number, kind) in versions.Index())

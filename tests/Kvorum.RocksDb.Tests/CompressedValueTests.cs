@@ -7,8 +7,6 @@ namespace Kvorum.RocksDb.Tests;
 /// <summary>Large values that the engine compresses before RocksDB gets them, from cluster version 8.</summary>
 public sealed class CompressedValueTests : IDisposable
 {
-    private const long Roomy = 1L << 40;
-
     /// <summary>The LZ4 block of <see cref="Large"/>: a literal, a match of 8,186 bytes, and five literals.</summary>
     private static readonly string Block = $"1F760100{new string('F', 64)}07507676767676";
 
@@ -51,7 +49,8 @@ public sealed class CompressedValueTests : IDisposable
         {
             script.Engine.UseClusterVersion(
                 ClusterVersion.CompressedValues - (difference is "an upgrade that is not finalized" ? 1 : 0));
-            script.Engine.LimitWaste(difference is "a disk that was not measured" ? long.MaxValue : Roomy);
+            script.Engine.LimitWaste(
+                difference is "a disk that was not measured" ? long.MaxValue : TestDirectory.RoomyBytes);
             script.Maintain();
             script.Put("fills the cache", new string('f', CacheBytes));
             script.Publish();

@@ -7,7 +7,6 @@ namespace Kvorum.RocksDb.Tests;
 public sealed class RocksEngineTests : EngineContractTests, IDisposable
 {
     private readonly TestDirectory _directory = new();
-    private int _engines;
 
     public void Dispose() => _directory.Dispose();
 
@@ -31,5 +30,10 @@ public sealed class RocksEngineTests : EngineContractTests, IDisposable
         Assert.InRange(view.HistorySteps, 10, 250);
     }
 
-    protected override IEngine Open() => TestDirectory.OpenRoomy(Path.Combine(_directory.Path, $"{++_engines}"));
+    protected override IEngine Open()
+    {
+        var engine = _directory.OpenNew();
+        engine.LimitWaste(TestDirectory.RoomyBytes);
+        return engine;
+    }
 }

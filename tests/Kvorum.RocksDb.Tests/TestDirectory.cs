@@ -5,6 +5,8 @@ namespace Kvorum.RocksDb.Tests;
 /// <summary>A place for engines, gone with the test.</summary>
 internal sealed class TestDirectory : IDisposable
 {
+    public const long RoomyBytes = 1L << 40;
+
     private int _engines;
 
     public TestDirectory()
@@ -13,18 +15,11 @@ internal sealed class TestDirectory : IDisposable
         Path = Directory.CreateTempSubdirectory("kvorum-rocks-").FullName;
     }
 
-    /// <summary>Small buffers, so that tests reach files, too.</summary>
-    public static RocksOptions Options { get; } = new() { WriteBufferBytes = 1 << 20, BlockCacheBytes = 8 << 20 };
+    /// <summary>Small buffers, so that tests reach files, too. Even a small store compresses its values.</summary>
+    public static RocksOptions Options { get; } =
+        new() { WriteBufferBytes = 1 << 20, BlockCacheBytes = 8 << 20, CachedDataBytesMax = 0 };
 
     public string Path { get; }
-
-    /// <summary>An engine that compresses large values once the version allows it and its sizes are counted.</summary>
-    public static IEngine OpenRoomy(string path)
-    {
-        var engine = RocksEngine.Open(path, Options with { CachedDataBytesMax = 0 });
-        engine.LimitWaste(1L << 40);
-        return engine;
-    }
 
     public IEngine OpenNew() => RocksEngine.Open(System.IO.Path.Combine(Path, $"{++_engines}"), Options);
 
@@ -46,6 +41,14 @@ internal sealed class TestDirectory : IDisposable
 
         database.LetGo();
         return rows;
+    }
+
+    /// <summary>An engine that compresses large values once the version allows it and its sizes are counted.</summary>
+    public static IEngine OpenRoomy(string path)
+    {
+        var engine = RocksEngine.Open(path, Options);
+        engine.LimitWaste(RoomyBytes);
+        return engine;
     }
 
     public void Dispose() => Directory.Delete(Path, recursive: true);
