@@ -40,12 +40,7 @@ public sealed class KvMachine
         _kv = new KvTransaction(engine, _sessions, _leases, _alarms, _records) { Auth = new(OnAuthChanged) };
         if (engine.Applied > LogIndex.Zero)
         {
-            _kv.Reset(engine.Applied, engine.Revision, engine.CompactedRevision, _records!.Load());
-            _kv.ClusterVersion = _records.ClusterVersion;
-            _kv.Auth.Load(_records.LoadAuth());
-            _kv.Migration = _records.LoadMigration();
-            _kv.Quotas.Load();
-            Applied = engine.Applied;
+            LoadKept();
         }
 
         _records?.Follow();
@@ -275,11 +270,7 @@ public sealed class KvMachine
     public void Restore(ByteSource source, Term term = default, ReadOnlySpan<byte> members = default)
     {
         _engine.Clear();
-        _sessions.Clear();
-        _leases.Clear();
-        _alarms.Clear();
-        _holders.Clear();
-        _records?.Clear();
+        ClearTables();
         using var reader = new SnapshotReader(source);
         var header = reader.ReadTo(_engine, _sessions, _leases, _alarms);
         _kv.Reset(header.Applied, header.Revision, header.CompactedRevision, header.StateHash);
@@ -299,6 +290,45 @@ public sealed class KvMachine
         _kv.Migration = reader.Migration;
         _engine.Publish(header.Applied, header.Revision);
         TellLeases();
+    }
+
+    /// <summary>Replaces all state by the files that an <see cref="IFileEngine"/> has received.</summary>
+    /// <returns>False, with nothing changed, if a view stays open.</returns>
+    public bool TrySwitchToFiles()
+    {
+        Publish();
+        return ((IFileEngine)_engine).TrySwitchToFiles(() =>
+        {
+            ClearTables();
+            LoadKept();
+            _engine.UseClusterVersion(ClusterVersion);
+            TellLeases();
+        });
+    }
+
+    /// <summary>What <see cref="Kept"/> would be on this engine, without loading its sessions and leases.</summary>
+    /// <exception cref="EngineCorruptException">A record is malformed.</exception>
+    public static (EntryId Entry, ReadOnlyMemory<byte> Members) KeptBy(IEngine engine) =>
+        (RecordKeeper.ReadState(engine).Last, RecordKeeper.ReadMembers(engine));
+
+    private void ClearTables()
+    {
+        _sessions.Clear();
+        _leases.Clear();
+        _alarms.Clear();
+        _holders.Clear();
+        _records?.Clear();
+    }
+
+    private void LoadKept()
+    {
+        var records = _records ?? throw new InvariantException("Who keeps rows keeps what goes with them.");
+        _kv.Reset(_engine.Applied, _engine.Revision, _engine.CompactedRevision, records.Load());
+        _kv.ClusterVersion = records.ClusterVersion;
+        _kv.Auth.Load(records.LoadAuth());
+        _kv.Migration = records.LoadMigration();
+        _kv.Quotas.Load();
+        Applied = _engine.Applied;
     }
 
     private void TellLeases()

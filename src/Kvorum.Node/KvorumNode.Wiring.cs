@@ -90,7 +90,7 @@ public sealed partial class KvorumNode
         var names = new NodeNames(options.Node, options.Name, options.Initial);
         _ledger = new PeerLedger(recovery.Directory, newIncarnation, names, logger, Post)
         {
-            Reason = ReasonOf(recovery),
+            Reason = recovery.NoVoteReason,
             Awaited = recovery.Awaited,
             Found = recovery.Found,
         };
@@ -191,6 +191,7 @@ public sealed partial class KvorumNode
             Post, Install, compactor, _time, _logger)
         {
             KeptBodyBytesMax = _options.WalSegmentBytes,
+            Sender = new FileSender(_recovery, _options, _fence.FileFormatOf, _logger),
         };
         snapshots.Start();
         var cuts = new DelayedCuts(_options.LogCutDelay.Ticks / _options.TickInterval.Ticks);
@@ -221,6 +222,7 @@ public sealed partial class KvorumNode
         NewCompletions(), _time, Metrics, Report)
     {
         Readable = _readable,
+        Receiver = _recovery.Receiver,
         Auth = _auth,
         Restart = _restart,
         AppliedFile = appliedFile,
@@ -238,9 +240,4 @@ public sealed partial class KvorumNode
         new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));
 
     private Completions NewCompletions() => new(_executor, _readable, _time, Metrics);
-
-    private static string? ReasonOf(NodeRecovery recovery) => recovery.Damage
-        ?? (recovery.Directory.Identity.MayVote
-            ? null
-            : recovery.Directory.ReadExplanation() ?? "this directory lost data in an earlier run.");
 }

@@ -17,7 +17,7 @@ public static class KvorumRocksDb
         ArgumentNullException.ThrowIfNull(options);
         rocks ??= new RocksOptions();
         rocks.Validate();
-        return options.UseEngine(new StorageEngine("rocksdb", owner => RocksEngine.Open(
+        return options.UseEngine(new StorageEngine("rocksdb", owner => RocksDirectory.Open(
             Path.Combine(owner.DataPath, "engine"),
             rocks with
             {

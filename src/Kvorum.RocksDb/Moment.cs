@@ -39,6 +39,9 @@ internal sealed class Moment
     /// <summary>Read options that see this moment. Throws if a row has outlived its view.</summary>
     public nint Reads => Volatile.Read(ref _holders) > 0 ? field : throw new ObjectDisposedException(nameof(Moment));
 
+    /// <summary>Of the newest moment: whether anybody but the engine holds it, or an older one is still held.</summary>
+    public bool IsDatabaseShared => Volatile.Read(ref _holders) > 1 || Database.Holders > 2;
+
     public RowReader Reader => field ??= new RowReader(
         State.Generation, (start, end) => Iterate(start, end),
         (stored, destination) => Database.TryCopy(Reads, stored, destination));

@@ -44,7 +44,7 @@ public sealed partial class RocksEngine
 
     internal bool IsMerging => _reclaimer.IsBusy;
 
-    private long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
+    internal long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
@@ -66,7 +66,7 @@ public sealed partial class RocksEngine
         return Math.Min(revision, Revision);
     }
 
-    private void Demand(long needed)
+    internal void Demand(long needed)
     {
         const int noSpace = 28; // ENOSPC
         var free = DiskSpace.Of(_path).FreeBytes;

@@ -130,7 +130,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         ? field
         : field = new RowReader(_generation, OpenStaged, _staging.TryCopy);
 
-    private Moment Newest => Volatile.Read(ref _newest);
+    internal Moment Newest => Volatile.Read(ref _newest);
 
     /// <summary>Opens the engine in a directory, which is made when it is not there.</summary>
     /// <exception cref="RocksMissingException">RocksDB is not installed; the message names the package.</exception>
@@ -142,11 +142,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
         RocksLibrary.Demand();
-
-        // RocksDB's files are readable by everybody, and so may be the volume around them.
-        const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
-        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
-        DamageNote.Refuse(path);
+        RocksDirectory.Prepare(path);
         var database = new Database(path, options);
         RocksEngine? engine = null;
         try

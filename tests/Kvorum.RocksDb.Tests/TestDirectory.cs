@@ -18,7 +18,9 @@ internal sealed class TestDirectory : IDisposable
 
     public string Path { get; }
 
-    public IEngine OpenNew() => RocksEngine.Open(System.IO.Path.Combine(Path, $"{++_engines}"), Options);
+    /// <summary>As a node opens it.</summary>
+    public IEngine OpenNew() =>
+        RocksDirectory.Open(System.IO.Path.Combine(Path, $"{++_engines}"), Options, new EngineIdentity(1, 1));
 
     /// <summary>The rows of some tables of the closed engine in <see cref="Path"/>, in hexadecimal.</summary>
     public List<string> Stored(params Table[] tables)

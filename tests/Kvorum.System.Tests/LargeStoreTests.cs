@@ -76,13 +76,12 @@ public sealed class LargeStoreTests
         });
         learner.Kill();
         var sent = Assert.Single(Directory.GetFiles(Path.Combine(node.DataDir, "snap"), "*.snap"));
-        Assert.InRange(new FileInfo(sent).Length, DataBytes / 10, DataBytes / 3);
 
-        // The next snapshot must cost the learner neither this file nor the entries after it.
+        // The next snapshot must cost the learner neither the files at this one nor the entries after it.
         await WriteAsync(client, (2 * Keys) - LateWrites, LateWrites);
         await Wait.UntilAsync("a newer snapshot beside the one being sent", Limit, () =>
             Directory.GetFiles(Path.Combine(node.DataDir, "snap"), "*.snap").Length == 2);
-        var installed = Path.Combine(learner.DataDir, "snap", Path.GetFileName(sent));
+        var index = Convert.ToUInt64(Path.GetFileName(sent).Split('-')[1], 16);
         partial.Refresh();
         var receivedBytes = partial.Length;
         learner.Start();
@@ -90,8 +89,9 @@ public sealed class LargeStoreTests
         {
             partial.Refresh();
             Assert.True(!partial.Exists || partial.Length >= receivedBytes, "The transfer began again.");
-            return File.Exists(installed);
+            return learner.Log.Contains("Replaced the engine's files", StringComparison.Ordinal);
         });
+        Assert.Matches($@"Replaced the engine's files with the leader's at \d+/{index}:", learner.Log);
         var last = (await Wait.ForAsync("the leader's status", Limit, node.StateAsync)).LastApplied;
         await Wait.UntilAsync("the learner's catching up", Limit, async () =>
             (await learner.StateAsync())?.LastApplied >= last);

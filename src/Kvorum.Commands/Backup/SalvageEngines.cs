@@ -22,14 +22,14 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
     public IEngine OpenCopy()
     {
         var copy = Directory.CreateDirectory(NextPath()).FullName;
-        var files = Directory.GetFiles(source);
+        var files = RocksDirectory.FilesOf(source);
         foreach (var file in files.Where(file => HoldsData(Path.GetFileName(file))))
         {
             cancel.ThrowIfCancellationRequested();
             Copy(file, Path.Combine(copy, Path.GetFileName(file)));
         }
 
-        return files.Length == 0 || HasManifest(copy)
+        return files.Count == 0 || HasManifest(copy)
             ? RocksEngine.Open(copy, new RocksOptions())
             : throw new EngineCorruptException($"{source} has no manifest.");
     }

@@ -53,6 +53,6 @@ internal static class EngineChoice
 
         DemandInstalled(EngineKind.RocksDb);
         return new StorageEngine(
-            RocksDbName, owner => RocksEngine.Open(path, options, new EngineIdentity(owner.ClusterId, owner.Node)));
+            RocksDbName, owner => RocksDirectory.Open(path, options, new EngineIdentity(owner.ClusterId, owner.Node)));
     }
 }

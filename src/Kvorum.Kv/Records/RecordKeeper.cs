@@ -42,9 +42,9 @@ internal sealed class RecordKeeper
     /// <exception cref="EngineCorruptException">The records do not fit together.</exception>
     public ulong Load()
     {
-        _engine.ScanRecords(RecordTable.State, (_, content) => ReadState(content));
+        (Last, _hash, ClusterVersion) = ReadState(_engine);
         Check(Last.Index == _engine.Applied, "its state and its rows are at different log entries");
-        _engine.ScanRecords(RecordTable.Members, (_, content) => Members = content.ToArray());
+        Members = ReadMembers(_engine);
         _engine.ScanRecords(RecordTable.Alarms, (_, content) => ReadAlarms(content));
         LoadSessions();
         _engine.ScanRecords(RecordTable.Leases, (id, content) => RecordCodec.ReadLease(id, content, _leases));
@@ -54,6 +54,7 @@ internal sealed class RecordKeeper
             Check(_leases.Find(lease) is not null, "a key is attached to a missing lease");
             _leases.Attach(lease, id[8..]);
         });
+        _changed.Clear(); // If the tables are followed already, they have noted what was just read.
         return _hash;
     }
 
@@ -171,21 +172,31 @@ internal sealed class RecordKeeper
         }
     }
 
-    private void ReadState(ReadOnlySpan<byte> content)
+    internal static (EntryId Last, ulong Hash, int ClusterVersion) ReadState(IEngine engine)
     {
-        if (content is [StateVersionWithClusterVersion, ..] and { Length: StateBytes + 2 })
+        (EntryId, ulong, int) state = (default, 0, Kv.ClusterVersion.Initial);
+        engine.ScanRecords(RecordTable.State, (_, content) =>
         {
-            ClusterVersion = BinaryPrimitives.ReadUInt16LittleEndian(content[StateBytes..]);
-        }
-        else
-        {
-            Check(content.Length == StateBytes && content[0] == StateVersion, "the state has an unknown format");
-        }
+            var hasVersion = content is [StateVersionWithClusterVersion, ..] and { Length: StateBytes + 2 };
+            Check(
+                hasVersion || (content.Length == StateBytes && content[0] == StateVersion),
+                "the state has an unknown format");
+            var last = new EntryId(
+                new Term(BinaryPrimitives.ReadUInt64LittleEndian(content[1..])),
+                new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(content[9..])));
+            var version = hasVersion
+                ? BinaryPrimitives.ReadUInt16LittleEndian(content[StateBytes..])
+                : Kv.ClusterVersion.Initial;
+            state = (last, BinaryPrimitives.ReadUInt64LittleEndian(content[17..]), version);
+        });
+        return state;
+    }
 
-        Last = new EntryId(
-            new Term(BinaryPrimitives.ReadUInt64LittleEndian(content[1..])),
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(content[9..])));
-        _hash = BinaryPrimitives.ReadUInt64LittleEndian(content[17..]);
+    internal static byte[] ReadMembers(IEngine engine)
+    {
+        byte[] members = [];
+        engine.ScanRecords(RecordTable.Members, (_, content) => members = content.ToArray());
+        return members;
     }
 
     private void ReadAlarms(ReadOnlySpan<byte> content)

@@ -73,6 +73,8 @@ internal sealed class Applier
 
     public required ReadableEngine Readable { get; init; }
 
+    public required FileReceiver Receiver { get; init; }
+
     public required AuthProgress Auth { get; init; }
 
     public required RestartProgress Restart { get; init; }
@@ -364,11 +366,15 @@ internal sealed class Applier
         if (snapshot.LastIncluded.Index > _machine.Applied)
         {
             AppliedFile.BeforeApplying(snapshot.LastIncluded.Index);
-            using var body = _snapshots.OpenBody(snapshot);
-            var members = MembershipCodec.Encode(snapshot.Membership);
-            Readable.Load(
-                () => _machine.Restore(body.Read, snapshot.LastIncluded.Term, members),
-                discardsFirst: StateBytes > Memory.ReplacedStateBytes);
+            if (!Receiver.IsVerified(snapshot))
+            {
+                LoadRows(snapshot);
+            }
+            else if (!Receiver.TryInstall(_post))
+            {
+                return;
+            }
+
             Invariant.Holds(
                 _machine.Applied == snapshot.LastIncluded.Index, "A snapshot's body ends at the entry its header names.");
             _lastApplied = snapshot.LastIncluded;
@@ -383,6 +389,15 @@ internal sealed class Applier
         }
 
         _post(new SnapshotInstalled(snapshot));
+    }
+
+    private void LoadRows(SnapshotDescriptor snapshot)
+    {
+        using var body = _snapshots.OpenBody(snapshot);
+        var members = MembershipCodec.Encode(snapshot.Membership);
+        Readable.Load(
+            () => _machine.Restore(body.Read, snapshot.LastIncluded.Term, members),
+            discardsFirst: StateBytes > Memory.ReplacedStateBytes);
     }
 
     private void Report()

@@ -81,9 +81,13 @@ internal static class EngineSnapshots
 
     /// <summary>The members as of the last entry applied.</summary>
     /// <param name="before">Those that no entry has changed.</param>
-    public static Membership MembersOf(KvMachine machine, Membership before)
+    public static Membership MembersOf(KvMachine machine, Membership before) =>
+        MembersOf(machine.Kept?.Members ?? default, before);
+
+    /// <inheritdoc cref="MembersOf(KvMachine, Membership)"/>
+    public static Membership MembersOf(ReadOnlyMemory<byte> kept, Membership before)
     {
-        if (machine.Kept is not { Members: { IsEmpty: false } kept })
+        if (kept.IsEmpty)
         {
             return before;
         }

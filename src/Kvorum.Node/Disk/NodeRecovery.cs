@@ -26,7 +26,7 @@ internal sealed class NodeRecovery : IDisposable
 
     private NodeRecovery(
         NodeOptions options, IDisk disk, DataDirectory directory, LogRepair repair, SnapshotStore snapshots,
-        KvMachine machine)
+        KvMachine machine, ILogger logger)
     {
         _options = options;
         _repair = repair;
@@ -34,6 +34,7 @@ internal sealed class NodeRecovery : IDisposable
         Directory = directory;
         Snapshots = snapshots;
         Machine = machine;
+        Receiver = new FileReceiver(machine, snapshots, logger);
     }
 
     public IDisk Disk { get; }
@@ -44,6 +45,8 @@ internal sealed class NodeRecovery : IDisposable
     public Wal Wal => _wal ?? throw new InvalidOperationException("The log is being repaired.");
 
     public SnapshotStore Snapshots { get; }
+
+    public FileReceiver Receiver { get; }
 
     /// <summary>
     /// As the newest whole snapshot left it, or as its engine kept it; also while the log is mended.
@@ -60,6 +63,9 @@ internal sealed class NodeRecovery : IDisposable
 
     /// <summary>What was found damaged, so that this node starts without a vote; null when all was whole.</summary>
     public string? Damage => _repair.Reason;
+
+    /// <summary>Why this node starts without a vote, from this start or an earlier one; null if it has it.</summary>
+    public string? NoVoteReason => Damage ?? EarlierLossOf(Directory);
 
     /// <summary>
     /// Whom this node must have met before it votes: the initial voters while its log is empty, else nobody.
@@ -107,7 +113,10 @@ internal sealed class NodeRecovery : IDisposable
             }
 
             var machine = new KvMachine(engine, new KvOptions());
-            var recovery = new NodeRecovery(options, disk, directory, repair, snapshots, machine) { _wal = wal };
+            var recovery = new NodeRecovery(options, disk, directory, repair, snapshots, machine, logger)
+            {
+                _wal = wal,
+            };
             EngineSnapshots.Restore(machine, snapshots);
             if (wal is not null)
             {
@@ -160,6 +169,7 @@ internal sealed class NodeRecovery : IDisposable
         finally
         {
             // Whatever the disk said, the next process must not find the directory in use.
+            Snapshots.DropFiles();
             Machine.Engine.Dispose();
             Directory.Dispose();
         }
@@ -200,6 +210,10 @@ internal sealed class NodeRecovery : IDisposable
     /// </summary>
     private static HardState InTermOf(SnapshotDescriptor? snapshot, HardState found) =>
         snapshot is null ? found : found.In(snapshot.LastIncluded.Term);
+
+    private static string? EarlierLossOf(DataDirectory directory) => directory.Identity.MayVote
+        ? null
+        : directory.ReadExplanation() ?? "this directory lost data in an earlier run.";
 
     private static bool Holds(RecoveredLog log, EntryId id)
     {

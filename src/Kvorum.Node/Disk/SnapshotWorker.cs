@@ -52,6 +52,9 @@ internal sealed class SnapshotWorker(
     /// <summary>A peer needs a snapshot with a body, so the next one gets it.</summary>
     private bool _isBodyWanted;
 
+    /// <summary>That peer, if it takes the engine's files. Set before <see cref="_isBodyWanted"/>.</summary>
+    private NodeId? _filesPeer;
+
     private bool _isBodyOnItsWay;
 
     /// <summary>A snapshot without a body that waits until the leader has offered the one with a body.</summary>
@@ -63,15 +66,22 @@ internal sealed class SnapshotWorker(
     /// <summary>Beside an engine on disk, a snapshot above this size is replaced once no transfer needs it.</summary>
     public long KeptBodyBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>The newest snapshot is a large copy of the engine's data, which every start would read.</summary>
-    public bool HasRedundantBody =>
-        files.Machine.Engine.KeepsRecords && files.Snapshots.Newest?.Length > (ulong)KeptBodyBytesMax;
+    /// <summary>Null if every peer gets rows.</summary>
+    public FileSender? Sender { get; init; }
+
+    /// <summary>The newest snapshot is a large copy of the engine's data, or holds files, which not all take.</summary>
+    private bool HasRedundantBody => files.Machine.Engine.KeepsRecords && files.Snapshots.Newest is { } newest
+        && (newest.Length > (ulong)KeptBodyBytesMax || files.Snapshots.HoldsFiles(newest));
 
     /// <summary>Asks for a snapshot of the state as it is, in place of one that turned out damaged.</summary>
     public Action RequestSnapshot { get; set; } = static () => { };
 
     /// <summary>Called when the engine may drop what a snapshot was written from.</summary>
     public Action CaptureReleased { get; set; } = static () => { };
+
+    /// <summary>Whether an installed snapshot wastes room, or was not stored and so cannot be offered.</summary>
+    public bool NeedsSuccessor(SnapshotDescriptor installed) =>
+        HasRedundantBody || files.Receiver.IsVerified(installed);
 
     public void Fetch(FetchEntries fetch)
     {
@@ -156,6 +166,12 @@ internal sealed class SnapshotWorker(
         if (files.Machine.Engine.KeepsRecords && !Interlocked.Exchange(ref _isBodyWanted, false))
         {
             Add(() => TakeWithoutBody(lastIncluded, membership));
+            return;
+        }
+
+        if (_filesPeer is { } peer)
+        {
+            Add(() => TakeFiles(peer, lastIncluded, membership));
             return;
         }
 
@@ -259,9 +275,8 @@ internal sealed class SnapshotWorker(
         byte[] data;
         try
         {
-            data = read.Offset == 0 && files.Machine.Engine.KeepsRecords
-                && EngineSnapshots.IsWithoutBody(files.Snapshots, read.Snapshot)
-                ? WantBody(read.Snapshot)
+            data = IsUseless(read)
+                ? WantBody(read)
                 : files.Snapshots.ReadRaw(read.Snapshot, read.Offset, read.BytesMax);
         }
         catch (SnapshotCorruptException e)
@@ -282,10 +297,16 @@ internal sealed class SnapshotWorker(
         post(new ChunkRead(read.Peer, read.Snapshot, read.Offset, data));
     }
 
+    /// <summary>Whether the snapshot has no body, or one that the peer cannot take.</summary>
+    private bool IsUseless(ReadChunk read) => files.Snapshots.HoldsFiles(read.Snapshot)
+        ? Sender?.SendsTo(read.Peer) != true
+        : read.Offset == 0 && files.Machine.Engine.KeepsRecords
+            && EngineSnapshots.IsWithoutBody(files.Snapshots, read.Snapshot);
+
     /// <summary>The leader hears of a transfer without bytes, and soon has another snapshot to offer.</summary>
-    private byte[] WantBody(SnapshotDescriptor asked)
+    private byte[] WantBody(ReadChunk read)
     {
-        if (asked != files.Snapshots.Newest)
+        if (read.Snapshot != files.Snapshots.Newest)
         {
             return []; // Asked for again while the one with a body was written.
         }
@@ -298,6 +319,7 @@ internal sealed class SnapshotWorker(
         if (!_isBodyOnItsWay)
         {
             _isBodyOnItsWay = true;
+            _filesPeer = Sender?.SendsTo(read.Peer) == true ? read.Peer : null;
             Volatile.Write(ref _isBodyWanted, true);
         }
 
@@ -386,6 +408,21 @@ internal sealed class SnapshotWorker(
         return snapshot;
     }
 
+    private void TakeFiles(NodeId peer, EntryId lastIncluded, Membership membership)
+    {
+        _isBodyOnItsWay = false;
+        if (Sender?.TryWrite(peer, lastIncluded, membership, KeepEngineReserve, FetchNext) is { } snapshot)
+        {
+            _postponed = null;
+            _hold.Expect(snapshot);
+            Take(() => snapshot, snapshot.LastIncluded);
+        }
+        else
+        {
+            TakeWithoutBody(lastIncluded, membership); // The peer asks again.
+        }
+    }
+
     /// <summary>A leader offers only its newest snapshot, so one that a peer waits for must stay the newest.</summary>
     private void TakeWithoutBody(EntryId lastIncluded, Membership membership)
     {
@@ -424,6 +461,12 @@ internal sealed class SnapshotWorker(
 
     private void Store(WriteChunk write)
     {
+        if (files.Receiver.ResponseTo(write) is { } response)
+        {
+            post(response);
+            return;
+        }
+
         if (IsTooSoon(_receiveFailedAt))
         {
             post(new ChunkWritten(Nobody, write.Snapshot, 0));
@@ -437,8 +480,15 @@ internal sealed class SnapshotWorker(
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            Log.SnapshotNotReceived(logger, write.Snapshot.LastIncluded.ToString(), e.Message);
+            var isFiles = files.Snapshots.IsReceivingFiles(write.Snapshot);
             files.Snapshots.DropReceived();
+            if (isFiles)
+            {
+                post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message)); // Rows take less room.
+                return;
+            }
+
+            Log.SnapshotNotReceived(logger, write.Snapshot.LastIncluded.ToString(), e.Message);
             _receiveFailedAt = time.GetTimestamp();
             post(new ChunkWritten(Nobody, write.Snapshot, 0));
         }
@@ -450,7 +500,18 @@ internal sealed class SnapshotWorker(
         var next = write.Data.Length > 0
             ? files.Snapshots.Receive(write.Snapshot, write.Offset, write.Data.Span)
             : files.Snapshots.ReceivedLength(write.Snapshot);
-        if (next < write.Snapshot.Length)
+        if (files.Snapshots.IsReceivingFiles(write.Snapshot))
+        {
+            if (files.Receiver.OnStored(write, next) is { } response)
+            {
+                post(response);
+            }
+            else
+            {
+                install(write.Snapshot);
+            }
+        }
+        else if (next < write.Snapshot.Length)
         {
             post(new ChunkWritten(write.From, write.Snapshot, next));
         }

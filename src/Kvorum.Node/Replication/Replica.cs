@@ -418,6 +418,11 @@ internal sealed class Replica
     private Effects StepCore(Input input)
     {
         var commit = _raft.CommitIndex;
+        if (input is Receive { Message: InstallSnapshotReply reply } received && _log.Snapshots.Sender is { } sender)
+        {
+            input = received with { Message = sender.OnReply(reply) };
+        }
+
         var effects = _raft.Step(input);
         if (_raft.Role is Role.Leader && _raft.CommitIndex > commit)
         {
@@ -462,7 +467,7 @@ internal sealed class Replica
             case SnapshotTaken or SnapshotInstalled:
                 // The core has decided how much of the log to keep; the files follow.
                 _log.Cut(_raft.LogStart, isUrgent: input is SnapshotInstalled);
-                if (input is SnapshotInstalled && _log.Snapshots.HasRedundantBody)
+                if (input is SnapshotInstalled installed && _log.Snapshots.NeedsSuccessor(installed.Snapshot))
                 {
                     RequestSnapshot();
                 }

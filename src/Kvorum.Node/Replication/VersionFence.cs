@@ -40,7 +40,19 @@ internal sealed class VersionFence
         }
     }
 
-    public PeerVersions Own => new(_options.SupportedVersion, _directory.RequiredVersion);
+    public PeerVersions Own => new(_options.SupportedVersion, _directory.RequiredVersion)
+    {
+        FileFormat = (_machine.Engine as IFileEngine)?.FileFormat ?? 0,
+    };
+
+    /// <summary>What a node announced at its last handshake; 0 if there was none.</summary>
+    public ulong FileFormatOf(ulong node)
+    {
+        lock (_lock)
+        {
+            return _peers.GetValueOrDefault(node)?.FileFormat ?? 0;
+        }
+    }
 
     /// <summary>The highest version that a node supported at its last handshake; null if there was none.</summary>
     public int? SupportedBy(ulong node)
@@ -79,7 +91,7 @@ internal sealed class VersionFence
                 Array.ForEach([.. _peers.Keys.Where(node => !members.Contains(node))], node => _peers.Remove(node));
             }
 
-            _peers[hello.Node] = new Peer(SupportedIn(hello), hello.Versions.Required);
+            _peers[hello.Node] = new Peer(SupportedIn(hello), hello.Versions.Required, hello.Versions.FileFormat);
             Bootstrap(hello.Node, SupportedIn(hello));
             _hasNews = true;
         }
@@ -262,8 +274,10 @@ internal sealed class VersionFence
         }
     }
 
-    private sealed class Peer(int supported, int required)
+    private sealed class Peer(int supported, int required, ulong fileFormat)
     {
+        public ulong FileFormat { get; } = fileFormat;
+
         public int Supported { get; } = supported;
 
         public int Required { get; set; } = required;

@@ -62,6 +62,17 @@ internal static partial class Log
         "Cannot write a snapshot; keeping the log, will retry. {Reason}")]
     public static partial void SnapshotFailed(ILogger logger, string reason);
 
+    [LoggerMessage(1360, LogLevel.Information,
+        "Replaced the engine's files with the leader's at {LastIncluded}: {Bytes} bytes.")]
+    public static partial void FilesInstalled(ILogger logger, string lastIncluded, ulong bytes);
+
+    [LoggerMessage(1361, LogLevel.Warning,
+        "Cannot take the leader's files at {LastIncluded}; no data is lost, asking for rows instead. {Reason}")]
+    public static partial void FilesRefused(ILogger logger, string lastIncluded, string reason);
+
+    [LoggerMessage(1362, LogLevel.Warning, "Cannot send the engine's files; sending rows instead. {Reason}")]
+    public static partial void FilesNotSent(ILogger logger, string reason);
+
     [LoggerMessage(1014, LogLevel.Error, "Moved a damaged snapshot file aside: {File}")]
     public static partial void SnapshotDamaged(ILogger logger, string file);
 

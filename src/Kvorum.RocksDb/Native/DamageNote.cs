@@ -8,7 +8,7 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal static class DamageNote
 {
-    private const string Name = "DAMAGED";
+    public const string Name = "DAMAGED";
 
     public static void Write(string path, string damage)
     {

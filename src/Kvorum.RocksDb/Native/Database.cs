@@ -12,6 +12,7 @@ internal sealed unsafe class Database
     private readonly nint _writeOptions;
     private readonly nint _flushOptions;
     private int _holders = 1;
+    private volatile bool _isClosed;
     private long _backgroundErrors;
 
     public Database(string path, RocksOptions options)
@@ -44,6 +45,11 @@ internal sealed unsafe class Database
     /// <summary>Hears of stored bytes that turned out damaged, on the thread that wanted them.</summary>
     public Action<EngineCorruptException>? Damaged { get; set; }
 
+    public int Holders => Volatile.Read(ref _holders);
+
+    /// <summary>RocksDB no longer touches the directory.</summary>
+    public bool IsClosed => _isClosed;
+
     public void Hold() => Interlocked.Increment(ref _holders);
 
     public void LetGo()
@@ -57,6 +63,7 @@ internal sealed unsafe class Database
         Native.rocksdb_flushoptions_destroy(_flushOptions);
         Native.rocksdb_writeoptions_destroy(_writeOptions);
         Native.rocksdb_close(Handle);
+        _isClosed = true;
         _options.Free();
     }
 

@@ -33,6 +33,7 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_open_files(Handle, options.OpenFilesMax);
         rocksdb_options_set_max_background_jobs(Handle, options.BackgroundThreadsMax);
         rocksdb_options_set_level_compaction_dynamic_level_bytes(Handle, 1);
+        rocksdb_options_set_disable_auto_compactions(Handle, options.IsFrozen ? 1 : 0);
         if (options.IsCompressed)
         {
             Compress();
@@ -132,6 +133,9 @@ internal sealed partial class NativeOptions
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_level0_stop_writes_trigger(nint options, int files);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_options_set_disable_auto_compactions(nint options, int isDisabled);
 
     [LibraryImport(RocksLibrary.Name)]
     private static partial void rocksdb_options_set_max_open_files(nint options, int count);

@@ -39,6 +39,9 @@ public sealed record RocksOptions
     /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
     public long ReclaimAboveBytes { get; init; } = long.MaxValue;
 
+    /// <summary>Files are not merged: the database is only open to be verified.</summary>
+    internal bool IsFrozen { get; init; }
+
     private static long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <exception cref="ArgumentOutOfRangeException">An option is out of range; the message names it.</exception>

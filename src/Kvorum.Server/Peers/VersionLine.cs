@@ -15,9 +15,10 @@ internal static class VersionLine
     /// <param name="lastLine">Follows the versions. URLs are dropped to make room for both.</param>
     public static string Append(string clientUrls, PeerVersions versions, string lastLine = "")
     {
+        var files = versions.FileFormat == 0 ? "" : FormattableString.Invariant($" {versions.FileFormat:x16}");
         var line = versions == default
             ? lastLine
-            : FormattableString.Invariant($"{Prefix}{versions.Supported} {versions.Required}{lastLine}");
+            : FormattableString.Invariant($"{Prefix}{versions.Supported} {versions.Required}{files}{lastLine}");
         while (Encoding.UTF8.GetByteCount(clientUrls) + line.Length > PeerLimits.TextBytesMax)
         {
             clientUrls = clientUrls[..Math.Max(0, clientUrls.LastIndexOf('\n'))];
@@ -26,12 +27,18 @@ internal static class VersionLine
         return clientUrls + line;
     }
 
-    /// <summary>Ignores what later builds may add after the two numbers. An invalid line announces nothing.</summary>
+    /// <summary>Ignores what later builds may add after these words. An invalid line announces nothing.</summary>
     public static (string ClientUrls, PeerVersions Versions) Split(string text) =>
         text.Split(Prefix, 2) is [var urls, var line] && line.Split(' ', '\n') is [var first, var second, ..]
         && ushort.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var supported)
         && ushort.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var required)
         && required > 0 && required <= supported
-            ? (urls, new PeerVersions(supported, required))
+            ? (urls, new PeerVersions(supported, required) { FileFormat = FileFormatIn(line) })
             : (text, default);
+
+    private static ulong FileFormatIn(string line) =>
+        line.Split('\n')[0].Split(' ') is [_, _, { Length: 16 } third, ..]
+        && ulong.TryParse(third, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var format)
+            ? format
+            : 0;
 }

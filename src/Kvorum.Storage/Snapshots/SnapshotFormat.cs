@@ -13,6 +13,9 @@ internal static class SnapshotFormat
     public const int ChunkHeaderBytes = 16;
     public const int FooterBytes = 24;
 
+    /// <summary>So much of a header tells the <see cref="BodyFormat"/>.</summary>
+    public const int FormatBytes = 24;
+
     /// <summary>A whole chunk with its header.</summary>
     public const int FrameBytes = ChunkHeaderBytes + ChunkBytes;
 
@@ -20,8 +23,6 @@ internal static class SnapshotFormat
     public const int NoteBytesMax = FixedNoteBytes + MembershipCodec.BytesMax;
 
     private const uint Version = 2;
-    private const uint PlainFormat = 1;
-    private const uint CompressedFormat = 2;
     private const int FixedHeaderBytes = 48;
     private const int FixedNoteBytes = 56;
     private const int ChecksumAt = 12;
@@ -64,13 +65,13 @@ internal static class SnapshotFormat
 
     /// <summary>The header's bytes; <paramref name="salt"/> is its checksum.</summary>
     public static byte[] WriteHeader(
-        GroupId group, EntryId lastIncluded, Membership membership, bool isCompressed, out uint salt)
+        GroupId group, EntryId lastIncluded, Membership membership, BodyFormat format, out uint salt)
     {
         var bytes = new byte[FixedHeaderBytes + MembershipCodec.Size(membership)];
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), isCompressed ? CompressedFormat : PlainFormat);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), (uint)format);
         WalBodies.Write(bytes.AsSpan(24), lastIncluded);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(40), ChunkBytes);
         WriteMembership(bytes.AsSpan(44), membership);
@@ -109,7 +110,7 @@ internal static class SnapshotFormat
         }
 
         if (version is < 1 or > Version
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[20..]) is not (PlainFormat or CompressedFormat)
+            || FormatOf(input) is < BodyFormat.Plain or > BodyFormat.Files
             || BinaryPrimitives.ReadUInt32LittleEndian(input[40..]) != ChunkBytes)
         {
             return "written by a version this one does not know";
@@ -124,8 +125,17 @@ internal static class SnapshotFormat
         return TryReadMembership(version, input[44..length], out membership) ? null : "a membership that cannot be";
     }
 
-    public static bool IsCompressed(ReadOnlySpan<byte> header) =>
-        BinaryPrimitives.ReadUInt32LittleEndian(header[20..]) == CompressedFormat;
+    public static BodyFormat FormatOf(ReadOnlySpan<byte> header) =>
+        (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[20..]);
+
+    /// <summary>The bytes of a whole file that has no body.</summary>
+    public static byte[] WriteWithoutBody(GroupId group, EntryId lastIncluded, Membership membership)
+    {
+        var header = WriteHeader(group, lastIncluded, membership, BodyFormat.Plain, out var salt);
+        var footer = new byte[FooterBytes];
+        WriteFooter(footer, salt, bodyBytes: 0, Crc32C.Of(header));
+        return [.. header, .. footer];
+    }
 
     public static void WriteFooter(Span<byte> output, uint salt, long bodyBytes, uint fileChecksum)
     {

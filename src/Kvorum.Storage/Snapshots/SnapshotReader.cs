@@ -39,7 +39,7 @@ public sealed class SnapshotReader : IDisposable
                 bytes.AsSpan(0, count), group, out _lastIncluded, out var membership, out var length, out _salt);
             _membership = membership ?? throw Corrupt(wrong ?? "no membership");
             Advance(bytes.AsSpan(0, length));
-            _compressed = SnapshotFormat.IsCompressed(bytes) ? new CompressedBody() : null;
+            _compressed = SnapshotFormat.FormatOf(bytes) is BodyFormat.Compressed ? new CompressedBody() : null;
         }
         catch
         {

@@ -11,6 +11,7 @@ internal sealed class SnapshotReception
     private readonly IDisk _disk;
     private readonly GroupId _group;
     private readonly string _notePath;
+    private readonly byte[] _start = new byte[SnapshotFormat.FormatBytes];
     private SnapshotDescriptor? _snapshot;
     private IDiskFile? _file;
     private ulong _length;
@@ -42,6 +43,10 @@ internal sealed class SnapshotReception
 
     public ulong LengthOf(SnapshotDescriptor snapshot) => snapshot == _snapshot ? _length : 0;
 
+    /// <summary>False until enough of the header is here.</summary>
+    public bool HoldsFiles(SnapshotDescriptor snapshot) =>
+        snapshot == _snapshot && _length >= (ulong)_start.Length && SnapshotFormat.FormatOf(_start) is BodyFormat.Files;
+
     /// <summary>Stores what continues the bytes stored so far; anything else is left out.</summary>
     /// <returns>The first byte not stored yet.</returns>
     public ulong Add(SnapshotDescriptor snapshot, ulong offset, ReadOnlySpan<byte> data)
@@ -61,6 +66,11 @@ internal sealed class SnapshotReception
         data = data[..(int)Math.Min((ulong)data.Length, snapshot.Length - _length)];
         _file ??= _disk.Open(BytesPath, create: true);
         SnapshotFormat.WritePart(_file, data, (long)_length);
+        if (_length < (ulong)_start.Length)
+        {
+            data[..Math.Min(data.Length, _start.Length - (int)_length)].CopyTo(_start.AsSpan((int)_length));
+        }
+
         _length += (ulong)data.Length;
         return _length;
     }
@@ -70,7 +80,7 @@ internal sealed class SnapshotReception
     /// </summary>
     public bool TryComplete(SnapshotDescriptor snapshot)
     {
-        if (snapshot != _snapshot || _length != snapshot.Length || !IsWhole(snapshot))
+        if (snapshot != _snapshot || _length != snapshot.Length || HoldsFiles(snapshot) || !IsWhole(snapshot))
         {
             Drop();
             return false;
@@ -174,6 +184,7 @@ internal sealed class SnapshotReception
         _file = _disk.Open(BytesPath, create: false);
         _length = (ulong)_file.Length;
         _takenUp = _length;
+        _file.Read(_start, 0);
         return _length <= _snapshot.Length;
     }
 }

@@ -23,6 +23,9 @@ public sealed class SnapshotStore
     private SnapshotDescriptor[] _published = []; // Oldest first; those that were verified or written by this process.
     private bool _isWriting;
 
+    /// <summary>A snapshot of an engine's files, and the one without a body that stands for it on disk.</summary>
+    private (SnapshotDescriptor Sent, SnapshotDescriptor Stored, IDiskFile File)? _files;
+
     /// <summary>Opens the directory and verifies snapshots from the newest on until one is whole.</summary>
     /// <exception cref="IOException">
     /// The disk failed; a damaged snapshot is not a failure, see <see cref="Damaged"/>.
@@ -51,7 +54,8 @@ public sealed class SnapshotStore
         {
             lock (_gate)
             {
-                return _published.Length > 0 ? _published[^1] : null;
+                var newest = _published.Length > 0 ? _published[^1] : null;
+                return _files is { } files && files.Stored == newest ? files.Sent : newest;
             }
         }
     }
@@ -67,26 +71,26 @@ public sealed class SnapshotStore
 
     /// <summary>Begins a snapshot of this replica's own state; the body follows in chunks. One at a time.</summary>
     /// <param name="isCompressed">Only builds that support cluster version 5 can read such a file.</param>
-    public SnapshotWriter Create(EntryId lastIncluded, Membership membership, bool isCompressed = false)
+    public SnapshotWriter Create(EntryId lastIncluded, Membership membership, bool isCompressed = false) =>
+        Begin(lastIncluded, membership, isCompressed ? BodyFormat.Compressed : BodyFormat.Plain);
+
+    /// <summary>
+    /// As <see cref="Create"/>, for the files of an engine that is durable up to the entry. They can be sent until they
+    /// are replaced like any snapshot, or <see cref="DropFiles"/>. A restart finds a snapshot without a body instead.
+    /// </summary>
+    public SnapshotWriter CreateForFiles(EntryId lastIncluded, Membership membership) =>
+        Begin(lastIncluded, membership, BodyFormat.Files);
+
+    /// <summary>Whether it came from <see cref="CreateForFiles"/>, and can still be sent.</summary>
+    public bool HoldsFiles(SnapshotDescriptor? snapshot) => FileOf(snapshot) is not null;
+
+    /// <summary>Frees the room of a snapshot of files. On the creating thread, which alone reads it.</summary>
+    public void DropFiles()
     {
         lock (_gate)
         {
-            if (_isWriting)
-            {
-                throw new InvalidOperationException($"Group {Group}: a snapshot is already being written.");
-            }
-
-            _isWriting = true;
-        }
-
-        try
-        {
-            return new SnapshotWriter(this, _writingPath, lastIncluded, membership, isCompressed);
-        }
-        catch
-        {
-            Finished();
-            throw;
+            _files?.File.Dispose();
+            _files = null;
         }
     }
 
@@ -104,15 +108,21 @@ public sealed class SnapshotStore
     /// </exception>
     public byte[] ReadRaw(SnapshotDescriptor snapshot, ulong offset, int bytesMax)
     {
-        if (!IsPublished(snapshot) || offset >= snapshot.Length)
+        var unnamed = FileOf(snapshot);
+        if ((unnamed is null && !IsPublished(snapshot)) || offset >= snapshot.Length)
         {
             return [];
+        }
+
+        var count = (int)Math.Min((ulong)bytesMax, snapshot.Length - offset);
+        if (unnamed is not null)
+        {
+            return SnapshotRange.Read(unnamed, Group, snapshot, (long)offset, count);
         }
 
         try
         {
             using var file = Disk.Open(PathOf(snapshot), create: false);
-            var count = (int)Math.Min((ulong)bytesMax, snapshot.Length - offset);
             return SnapshotRange.Read(file, Group, snapshot, (long)offset, count);
         }
         catch (IOException) when (!IsPublished(snapshot))
@@ -157,9 +167,30 @@ public sealed class SnapshotStore
         return true;
     }
 
+    /// <summary>Whether the bytes received so far show a snapshot of files, which is never published.</summary>
+    public bool IsReceivingFiles(SnapshotDescriptor snapshot) => _reception.HoldsFiles(snapshot);
+
+    /// <summary>Opens the body of a completely received snapshot; it is verified as it is read.</summary>
+    /// <exception cref="SnapshotCorruptException">A checksum does not match.</exception>
+    public SnapshotReader OpenReceived(SnapshotDescriptor snapshot) =>
+        new(Disk.Open(_reception.BytesPath, create: false), Group, snapshot);
+
+    /// <summary>
+    /// Durably records that the engine has taken received files. Any thread, after <see cref="DropReceived"/> and
+    /// before the next transfer.
+    /// </summary>
+    public void PublishWithoutBody(EntryId lastIncluded, Membership membership) =>
+        PublishWithoutBody(_reception.BytesPath, lastIncluded, membership);
+
     /// <summary>A snapshot turned out damaged: it is no longer one, and its file is kept under another name.</summary>
     public void SetAside(SnapshotDescriptor snapshot)
     {
+        if (HoldsFiles(snapshot))
+        {
+            DropFiles();
+            return;
+        }
+
         lock (_gate)
         {
             _published = [.. _published.Where(other => other != snapshot)];
@@ -185,6 +216,15 @@ public sealed class SnapshotStore
             }
 
             newest = _published[^1];
+            if (_files is { } files && files.Sent == inUse)
+            {
+                inUse = files.Stored;
+            }
+            else if (_files?.Stored != newest)
+            {
+                DropFiles();
+            }
+
             _published = [.. _published.Where(other => other == newest || other == inUse)];
             kept = _published.Length > 1 ? inUse?.LastIncluded : null;
             if (!_isWriting)
@@ -214,6 +254,11 @@ public sealed class SnapshotStore
 
         lock (_gate)
         {
+            if (_files?.Sent.LastIncluded == snapshot.LastIncluded)
+            {
+                DropFiles();
+            }
+
             // Another one of the same place in the log is the same state, but not the same bytes.
             _published =
             [
@@ -223,12 +268,78 @@ public sealed class SnapshotStore
         }
     }
 
+    /// <summary>The file loses its name, so that neither a crash nor an earlier release finds it.</summary>
+    internal void PublishFiles(string from, SnapshotDescriptor snapshot)
+    {
+        var file = Disk.Open(from, create: false);
+        try
+        {
+            Disk.Delete(from);
+            var stored = PublishWithoutBody(from, snapshot.LastIncluded, snapshot.Membership);
+            lock (_gate)
+            {
+                DropFiles();
+                _files = (snapshot, stored, file);
+            }
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>The writer is done, one way or the other: another may begin.</summary>
     internal void Finished()
     {
         lock (_gate)
         {
             _isWriting = false;
+        }
+    }
+
+    private SnapshotWriter Begin(EntryId lastIncluded, Membership membership, BodyFormat format)
+    {
+        lock (_gate)
+        {
+            if (_isWriting)
+            {
+                throw new InvalidOperationException($"Group {Group}: a snapshot is already being written.");
+            }
+
+            _isWriting = true;
+        }
+
+        try
+        {
+            return new SnapshotWriter(this, _writingPath, lastIncluded, membership, format);
+        }
+        catch
+        {
+            Finished();
+            throw;
+        }
+    }
+
+    private SnapshotDescriptor PublishWithoutBody(string temporary, EntryId lastIncluded, Membership membership)
+    {
+        var bytes = SnapshotFormat.WriteWithoutBody(Group, lastIncluded, membership);
+        using (var file = Disk.Open(temporary, create: true))
+        {
+            file.Write(bytes, 0);
+            file.Sync();
+        }
+
+        var snapshot = new SnapshotDescriptor(lastIncluded, membership, (ulong)bytes.Length, Crc32C.Of(bytes));
+        Publish(temporary, snapshot);
+        return snapshot;
+    }
+
+    private IDiskFile? FileOf(SnapshotDescriptor? snapshot)
+    {
+        lock (_gate)
+        {
+            return _files is { } files && files.Sent == snapshot ? files.File : null;
         }
     }
 

@@ -12,6 +12,7 @@ public sealed class SnapshotWriter : IDisposable
     private readonly EntryId _lastIncluded;
     private readonly Membership _membership;
     private readonly uint _salt;
+    private readonly bool _isFiles;
     private readonly byte[] _chunk = LargeArray.Rent(SnapshotFormat.FrameBytes);
     private readonly CompressedBody? _compressed;
     private readonly Action<ReadOnlySpan<byte>> _append;
@@ -22,19 +23,20 @@ public sealed class SnapshotWriter : IDisposable
     private bool _isDone;
 
     internal SnapshotWriter(
-        SnapshotStore store, string path, EntryId lastIncluded, Membership membership, bool isCompressed)
+        SnapshotStore store, string path, EntryId lastIncluded, Membership membership, BodyFormat format)
     {
         _store = store;
         _path = path;
         _lastIncluded = lastIncluded;
         _membership = membership;
         _file = store.Disk.Open(path, create: true);
-        _compressed = isCompressed ? new CompressedBody() : null;
+        _isFiles = format is BodyFormat.Files;
+        _compressed = format is BodyFormat.Compressed ? new CompressedBody() : null;
         _append = Append;
         try
         {
             _file.SetLength(0);
-            Put(SnapshotFormat.WriteHeader(store.Group, lastIncluded, membership, isCompressed, out _salt));
+            Put(SnapshotFormat.WriteHeader(store.Group, lastIncluded, membership, format, out _salt));
         }
         catch
         {
@@ -78,10 +80,17 @@ public sealed class SnapshotWriter : IDisposable
         var footer = new byte[SnapshotFormat.FooterBytes];
         SnapshotFormat.WriteFooter(footer, _salt, _storedBytes, ~_register);
         Put(footer);
-        _file.Sync();
-
         var snapshot = new SnapshotDescriptor(_lastIncluded, _membership, (ulong)_position, ~_register);
-        _store.Publish(_path, snapshot);
+        if (_isFiles)
+        {
+            _store.PublishFiles(_path, snapshot);
+        }
+        else
+        {
+            _file.Sync();
+            _store.Publish(_path, snapshot);
+        }
+
         Close();
         _store.Finished();
         return snapshot;

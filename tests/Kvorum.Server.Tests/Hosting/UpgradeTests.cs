@@ -127,6 +127,18 @@ public sealed class UpgradeTests
     public void Only_a_valid_line_announces_versions(string text, int supported, int required) =>
         Assert.Equal(new PeerVersions(supported, required), VersionLine.Split(text).Versions);
 
+    [Theory]
+    [InlineData(" 0001000b000c0000\nmore", 0x0001_000B_000C_0000UL)]
+    [InlineData("\n0001000b000c0000", 0UL)]
+    [InlineData(" 1000b000c0000", 0UL)]
+    public void A_third_word_announces_the_format_of_the_engines_files(string rest, ulong format)
+    {
+        var versions = new PeerVersions(7, 6) { FileFormat = format };
+
+        Assert.Equal(versions, VersionLine.Split($"http://a\ncluster-version 7 6{rest}").Versions);
+        Assert.Equal(("http://a", versions), VersionLine.Split(VersionLine.Append("http://a", versions, "\nlast")));
+    }
+
     [Fact]
     public void The_announcement_follows_the_first_url_and_displaces_those_that_do_not_fit() => Assert.Equal(
         "http://a\ncluster-version 2 1",

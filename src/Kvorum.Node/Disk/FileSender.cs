@@ -1,0 +1,108 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>Decides which peers get the engine's files instead of rows, and writes that snapshot.</summary>
+/// <param name="formatOf">The <see cref="IFileEngine.FileFormat"/> in a peer's last handshake.</param>
+internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<ulong, ulong> formatOf, ILogger logger)
+{
+    /// <summary>Files may be twice as large as compressed rows. Below this rate, that outweighs CPU time.</summary>
+    public const long BytesPerSecondMin = 8 << 20;
+
+    private readonly Lock _lock = new();
+
+    /// <summary>The peers for which files have failed. They get rows until they have installed a snapshot.</summary>
+    private readonly SortedSet<NodeId> _failed = [];
+
+    public bool SendsTo(NodeId peer)
+    {
+        var isPossible = options.SnapshotBytesPerSecond >= BytesPerSecondMin
+            && files.Machine.Engine is IFileEngine { FileFormat: not 0 and var own } && formatOf(peer.Value) == own;
+        lock (_lock)
+        {
+            return isPossible && !_failed.Contains(peer);
+        }
+    }
+
+    /// <summary>Notes a refusal, which Raft then sees as a request to start again. Replica's thread.</summary>
+    public InstallSnapshotReply OnReply(InstallSnapshotReply reply)
+    {
+        lock (_lock)
+        {
+            if (reply.Installed)
+            {
+                _failed.Remove(reply.From);
+            }
+            else if (reply.NextOffset == FileReceiver.Refusal)
+            {
+                _failed.Add(reply.From);
+                return reply with { NextOffset = 0 };
+            }
+
+            return reply;
+        }
+    }
+
+    /// <summary>Publishes a snapshot of a checkpoint, which may be later than the entry. Worker's thread.</summary>
+    /// <param name="keepReserve">Hears of the bytes that are about to be written, and may throw.</param>
+    /// <param name="otherWork">Is called regularly. Its failure is not one of the files, and is passed on.</param>
+    /// <returns>Null if there is none.</returns>
+    public SnapshotDescriptor? TryWrite(
+        NodeId peer, EntryId applied, Membership membership, Action<int> keepReserve, Action otherWork)
+    {
+        // The checkpoint could hold a received state of which Raft has yet to hear.
+        if (files.Snapshots.Newest?.LastIncluded.Index > applied.Index || files.Receiver.Verified > applied.Index)
+        {
+            return null;
+        }
+
+        var isAtOtherWork = false;
+        try
+        {
+            return Write(applied, membership, bytes =>
+            {
+                keepReserve(bytes);
+                isAtOtherWork = true;
+                otherWork();
+                isAtOtherWork = false;
+            });
+        }
+        catch (Exception e) when (!isAtOtherWork && FileReceiver.IsHarmless(e))
+        {
+            Log.FilesNotSent(logger, e.Message);
+            lock (_lock)
+            {
+                _failed.Add(peer);
+            }
+
+            return null;
+        }
+    }
+
+    private SnapshotDescriptor Write(EntryId applied, Membership membership, Action<int> progress)
+    {
+        SnapshotWriter? writer = null;
+        try
+        {
+            ((IFileEngine)files.Machine.Engine).SendFiles(checkpoint =>
+            {
+                var (last, members) = KvMachine.KeptBy(checkpoint);
+                Invariant.Holds(last.Index >= applied.Index, "What was published before a checkpoint is in it.");
+                writer = files.Snapshots.CreateForFiles(last, EngineSnapshots.MembersOf(members, membership));
+                return bytes =>
+                {
+                    progress(bytes.Length);
+                    writer.Write(bytes);
+                };
+            });
+            return writer?.Publish() ?? throw new InvariantException("An engine that sends files shows their state.");
+        }
+        finally
+        {
+            writer?.Dispose();
+        }
+    }
+}

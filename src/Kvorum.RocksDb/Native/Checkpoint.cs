@@ -1,0 +1,29 @@
+using System.Runtime.InteropServices;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>A copy of a database that shares its tables as hard links, where the file system has them.</summary>
+internal static unsafe partial class Checkpoint
+{
+    /// <summary>Flushes first. Any thread; writes go on, and each is in the copy whole or not at all.</summary>
+    /// <param name="path">A directory that does not exist. RocksDB builds it under this name plus ".tmp".</param>
+    public static void Create(Database database, string path)
+    {
+        byte* error = null;
+        var checkpoint = rocksdb_checkpoint_object_create(database.Handle, &error);
+        Status.Check(error, path);
+        rocksdb_checkpoint_create(checkpoint, path, logBytesForFlush: 0, &error);
+        rocksdb_checkpoint_object_destroy(checkpoint);
+        Status.Check(error, path);
+    }
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial nint rocksdb_checkpoint_object_create(nint database, byte** error);
+
+    [LibraryImport(RocksLibrary.Name, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial void rocksdb_checkpoint_create(
+        nint checkpoint, string path, ulong logBytesForFlush, byte** error);
+
+    [LibraryImport(RocksLibrary.Name)]
+    private static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
+}

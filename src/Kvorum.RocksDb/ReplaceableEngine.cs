@@ -1,0 +1,218 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+using Kvorum.Storage;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// A node's engine: a <see cref="RocksEngine"/> that is closed and opened again when received files replace its own.
+/// </summary>
+internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
+{
+    /// <summary>The longest that a switch waits for open views, while new ones wait for it.</summary>
+    private static readonly TimeSpan ViewWaitMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>Held for a whole switch.</summary>
+    private readonly Lock _switching = new();
+
+    private readonly Func<RocksEngine> _open;
+    private readonly FileTransfer _transfer;
+    private readonly ulong _format;
+    private volatile RocksEngine _engine;
+    private int _isSwitching;
+
+    /// <summary>The last process ended while it received files. If they caused that, they would do so again.</summary>
+    private volatile bool _needsRows;
+
+    private Action<EngineCorruptException> _tell = static _ => { };
+    private long _bytesGoal = long.MaxValue;
+
+    /// <param name="disk">For received files. RocksDB itself uses the real one.</param>
+    public ReplaceableEngine(IDisk disk, string path, RocksOptions options, EngineIdentity identity)
+    {
+        _open = () => (RocksEngine)RocksEngine.Open(path, options, identity);
+        _engine = _open();
+        try
+        {
+            _transfer = new FileTransfer(disk, path, options, identity);
+            _format = RocksDb.FileFormat.Of(path);
+            _needsRows = _transfer.DropLeftovers();
+        }
+        catch
+        {
+            _engine.Dispose();
+            throw;
+        }
+    }
+
+    public ulong FileFormat => _needsRows ? 0 : _format;
+
+    public LogIndex Applied => _engine.Applied;
+
+    public long Revision => _engine.Revision;
+
+    public long CompactedRevision => _engine.CompactedRevision;
+
+    public long KeyCount => _engine.KeyCount;
+
+    public long BytesUsed => _engine.BytesUsed;
+
+    public long DataBytes => _engine.DataBytes;
+
+    public long HistoryBytes => _engine.HistoryBytes;
+
+    public bool KeepsRecords => true;
+
+    public int ListBytesPerDelta => ((IDeltaEngine)_engine).ListBytesPerDelta;
+
+    public void SendFiles(Func<IEngine, ByteSink> begin)
+    {
+        lock (_switching)
+        {
+            // For the stream, and for a checkpoint that is a copy or outlives the merge of its tables.
+            DemandRoomFor(2 * BytesUsed);
+            _transfer.Send(_engine.Newest.Database, _format, begin);
+        }
+    }
+
+    public void DemandRoomFor(long bytes) => _engine.Demand(_engine.RoomBytes + bytes);
+
+    public void ReceiveFiles(ByteSource source, Action<IEngine> accept) =>
+        _transfer.Receive(source, FileFormat, accept);
+
+    public bool TrySwitchToFiles(Action switched)
+    {
+        lock (_switching)
+        {
+            _engine.Flush(); // Closing would do it while readers wait.
+            Interlocked.Exchange(ref _isSwitching, 1);
+            try
+            {
+                var isUnused = SpinWait.SpinUntil(() => !_engine.Newest.IsDatabaseShared, ViewWaitMax);
+                if (isUnused)
+                {
+                    Switch(switched);
+                }
+
+                _transfer.DropReceived();
+                return isUnused;
+            }
+            finally
+            {
+                Volatile.Write(ref _isSwitching, 0);
+            }
+        }
+    }
+
+    public IEngineView OpenView()
+    {
+        // First the view, then the question: a switch either finds the view open, or is noticed here.
+        try
+        {
+            var view = _engine.OpenView();
+            if (Volatile.Read(ref _isSwitching) == 0)
+            {
+                return view;
+            }
+
+            view.Dispose();
+        }
+        catch (ObjectDisposedException)
+        {
+            // Unless a switch has closed it, this is thrown again below.
+        }
+
+        lock (_switching)
+        {
+            return _engine.OpenView();
+        }
+    }
+
+    public LogIndex Flush()
+    {
+        lock (_switching)
+        {
+            return _engine.Flush();
+        }
+    }
+
+    public void LimitWaste(long bytesUsed)
+    {
+        Interlocked.Exchange(ref _bytesGoal, bytesUsed);
+        _engine.LimitWaste(bytesUsed);
+    }
+
+    public void TellOfDamage(Action<EngineCorruptException> tell) => _engine.TellOfDamage(_tell = tell);
+
+    public void Clear()
+    {
+        _needsRows = false;
+        _engine.Clear();
+    }
+
+    public void Discard() => ((IEngine)_engine).Discard();
+
+    public long FindCompaction(long bytes) => _engine.FindCompaction(bytes);
+
+    public void UseClusterVersion(int version) => _engine.UseClusterVersion(version);
+
+    public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row) => _engine.TryGetNewest(key, out row);
+
+    public void ScanNewest<TVisitor>(in KeyRange range, ref TVisitor visitor)
+        where TVisitor : IRowVisitor, allows ref struct => _engine.ScanNewest(range, ref visitor);
+
+    public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
+        _engine.Put(key, value, header);
+
+    public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header) =>
+        _engine.PutDelta(key, delta, header);
+
+    public void Delete(ReadOnlySpan<byte> key, Revision revision) => _engine.Delete(key, revision);
+
+    public void Compact(long revision) => _engine.Compact(revision);
+
+    public void DemandRoom() => _engine.DemandRoom();
+
+    public void DemandRoomToFlush() => _engine.DemandRoomToFlush();
+
+    public void Publish(LogIndex applied, long revision) => _engine.Publish(applied, revision);
+
+    public bool DoMaintenance() => _engine.DoMaintenance();
+
+    public void Load(in Row row) => _engine.Load(row);
+
+    public void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header) =>
+        _engine.LoadDelta(key, delta, header);
+
+    public void LoadCompacted(long revision) => _engine.LoadCompacted(revision);
+
+    public void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content) =>
+        _engine.PutRecord(table, id, content);
+
+    public void DeleteRecord(RecordTable table, ReadOnlySpan<byte> id) => _engine.DeleteRecord(table, id);
+
+    public void ScanRecords(RecordTable table, RecordRead read) => _engine.ScanRecords(table, read);
+
+    public void Dispose() => _engine.Dispose();
+
+    private void Switch(Action switched)
+    {
+        var database = _engine.Newest.Database;
+        _engine.Dispose();
+        SpinWait.SpinUntil(() => database.IsClosed); // A reader that has noticed the switch may be the last holder.
+        _transfer.Switch.Commit();
+        _transfer.Switch.Finish();
+        _engine = _open();
+        try
+        {
+            _engine.TellOfDamage(_tell);
+            _engine.LimitWaste(Interlocked.Read(ref _bytesGoal));
+            switched();
+        }
+        catch
+        {
+            _engine.Dispose();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,31 @@
+using Kvorum.Kv;
+using Kvorum.Storage;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>The directory of a node's RocksDB engine.</summary>
+public static class RocksDirectory
+{
+    /// <summary>
+    /// Opens the engine as <see cref="RocksEngine.Open"/> does, with the same exceptions. It can also send its files to
+    /// another member, and replace them with the leader's.
+    /// </summary>
+    public static IEngine Open(string path, RocksOptions options, EngineIdentity identity) =>
+        new ReplaceableEngine(new FileDisk(), path, options, identity);
+
+    /// <summary>
+    /// The paths of a closed engine's files, also if a crash interrupted their replacement. Changes nothing.
+    /// </summary>
+    public static IReadOnlyList<string> FilesOf(string path) => [.. new FileSwitch(new ReadOnlyDisk(), path).Files()];
+
+    /// <summary>Creates the directory, or finishes an interrupted replacement of its files.</summary>
+    /// <exception cref="EngineCorruptException">An earlier run found damage.</exception>
+    internal static void Prepare(string path)
+    {
+        // RocksDB's files are readable by everybody, and so may be the volume around them.
+        const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
+        new FileSwitch(new FileDisk(), path).Finish();
+        DamageNote.Refuse(path);
+    }
+}

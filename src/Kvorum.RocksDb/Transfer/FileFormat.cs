@@ -1,0 +1,24 @@
+namespace Kvorum.RocksDb;
+
+/// <summary>What two engines must have in common to take each other's files.</summary>
+internal static class FileFormat
+{
+    /// <summary>Raise it with every change of what is stored, or of how it is sent.</summary>
+    private const ulong Layout = 1;
+
+    private const string VersionOption = "rocksdb_version=";
+
+    /// <summary>The layout and the library's version, 16 bits for each number; 0 if the version is unknown.</summary>
+    /// <param name="path">Of an open database. The C API lacks the version, but each open saves it there.</param>
+    public static ulong Of(string path)
+    {
+        var options = Directory.GetFiles(path, "OPTIONS-*").Where(file => !Path.HasExtension(file))
+            .OrderBy(file => file.Length).ThenBy(file => file, StringComparer.Ordinal).LastOrDefault();
+        var line = options is null ? null : File.ReadLines(options).Select(text => text.Trim())
+            .FirstOrDefault(text => text.StartsWith(VersionOption, StringComparison.Ordinal));
+        return Version.TryParse(line?[VersionOption.Length..], out var version)
+            ? (Layout << 48) | ((ulong)(ushort)version.Major << 32) | ((ulong)(ushort)version.Minor << 16)
+                | (ushort)version.Build
+            : 0;
+    }
+}

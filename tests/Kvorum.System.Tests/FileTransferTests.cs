@@ -1,0 +1,97 @@
+using System.Text.Json.Nodes;
+using Kvorum.RocksDb;
+
+namespace Kvorum.SystemTests;
+
+/// <summary>A member on RocksDB that needs a snapshot gets the leader's files, if both are of this release.</summary>
+[Trait("Campaign", "sample")]
+public sealed class FileTransferTests
+{
+    private const string Installed = "Replaced the engine's files with the leader's";
+
+    private static readonly string[] Flags =
+    [
+        "--engine", "rocksdb", "--snapshot-log-bytes", "256KiB", "--trailing-entries", "1",
+        "--wal-segment-bytes", "128KiB",
+    ];
+
+    [Fact]
+    public Task A_new_member_gets_files_and_has_the_same_rows_after_a_crash() => RunAsync(async (cluster, first) =>
+    {
+        var second = cluster.Join();
+        await AgreeAsync(cluster, first, second);
+        Assert.Contains(Installed, second.Log, StringComparison.Ordinal);
+
+        second.Kill();
+        second.Start();
+        await AgreeAsync(cluster, first, second);
+    });
+
+    [Fact]
+    public async Task A_released_member_gets_rows_and_opens_the_directories_of_a_sender_and_a_receiver_of_files()
+    {
+        Assert.SkipUnless(ReleasedBuild.Live.Contains("0.4"), "Earlier releases cannot open this cluster version.");
+        var released = await ReleasedBuild.ProgramAsync("0.4");
+        await RunAsync(async (cluster, first) =>
+        {
+            var second = cluster.Join();
+            await AgreeAsync(cluster, first, second);
+            Assert.Contains(Installed, second.Log, StringComparison.Ordinal);
+
+            // The leader still offers the files that it has just sent.
+            var third = cluster.Add();
+            StartReleased(third);
+            await AgreeAsync(cluster, first, third);
+            Assert.DoesNotContain("Cannot send", first.Log, StringComparison.Ordinal);
+
+            first.Kill();
+            second.Kill();
+            StartReleased(first);
+            StartReleased(second);
+            await AgreeAsync(cluster, first, second);
+            Assert.All(cluster.Nodes, node => Assert.DoesNotContain("damaged", node.Log, StringComparison.Ordinal));
+        });
+
+        void StartReleased(ClusterNode node)
+        {
+            node.CommandLine = [released, .. node.Arguments];
+            node.Start();
+        }
+    }
+
+    /// <summary>Runs a story on one node whose log no longer has its first entries.</summary>
+    private static Task RunAsync(Func<Cluster, ClusterNode, Task> story)
+    {
+        Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
+        return Cluster.RunAsync(
+            1,
+            async cluster =>
+            {
+                var (first, random) = (await cluster.LeaderAsync(), new Random(1));
+                for (var i = 0; i < 30; i++)
+                {
+                    await first.PutAsync($"key{i % 20}", random.GetHexString(15_000));
+                }
+
+                await Wait.UntilAsync(
+                    "a truncated log", Wait.Usual, async () => (await first.StateAsync())?.LogStartIndex > 5);
+                await story(cluster, first);
+            },
+            Flags);
+    }
+
+    private static async Task AgreeAsync(Cluster cluster, ClusterNode one, ClusterNode other)
+    {
+        await cluster.LeaderAsync();
+        await cluster.VotesAsync(other);
+        await cluster.ConvergeAsync();
+        Assert.Equal(await HashAsync(one), await HashAsync(other));
+    }
+
+    private static async Task<uint> HashAsync(ClusterNode node)
+    {
+        var (status, body) = await node.SendAsync(HttpMethod.Post, "/v3/maintenance/hashkv", "{}");
+        Assert.True(status == 200, body);
+        return Assert.NotNull((uint?)JsonNode.Parse(body)?["hash"]);
+    }
+}
