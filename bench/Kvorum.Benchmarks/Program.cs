@@ -37,6 +37,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["thin-links"] = ThinLinksScenario.RunAsync,
     ["three-nodes"] = arguments => PodsScenario.RunAsync(arguments, isCluster: true),
     ["tracing"] = TracingScenario.RunAsync,
+    ["transfer"] = TransferScenario.RunAsync,
     ["used-store"] = UsedStoreScenario.RunAsync,
     [WorkloadProgram.Command] = arguments => WorkloadProgram.RunAsync(arguments.Values),
     ["workloads"] = WorkloadsScenario.RunAsync,
