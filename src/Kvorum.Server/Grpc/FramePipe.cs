@@ -24,12 +24,11 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
         var bytes = message.CalculateSize();
-        if (!Call.Memory.MayBuffer(bytes))
+        if (!Call.Memory.TryBufferResponse(bytes))
         {
             return base.SendOnlyAsync(message, call);
         }
 
-        Call.Memory.RequireResponse(bytes);
         Counters?.CountSent(bytes);
         GrpcFraming.Write(_output, message);
         return default;

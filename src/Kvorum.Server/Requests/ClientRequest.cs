@@ -205,9 +205,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var need = Need.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
-        var barrier = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue }; // It looks up nothing.
-        var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
-        await Node.ReadAsync(barrier, consistency, _timing.EnterNode(query.Key), cancel).ConfigureAwait(false);
+        var probe = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue }; // It waits, but reads no row.
+        await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
         var view = Node.OpenView();
         try
         {
@@ -236,13 +235,6 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     {
         _timing.LeaveNode(bytes > MemoryCosts.IncludedBytes);
         return Memory.Response.GrowAsync(bytes, MemoryCosts.WaiterBytes, Cancel);
-    }
-
-    /// <summary>The same for a result that is to leave with the trailers; false if it would have to wait.</summary>
-    public bool TryReserveBufferedResult(int bytes)
-    {
-        _timing.LeaveNode(isResponseLarge: false);
-        return bytes <= MemoryCosts.IncludedBytes || (Memory.MayBuffer(bytes) && Memory.Response.TryGrow(bytes));
     }
 
     /// <summary>One of many reads of a request, whose query bounds its rows: it reserves nothing.</summary>
