@@ -36,6 +36,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["tenants"] = TenantsScenario.RunAsync,
     ["thin-links"] = ThinLinksScenario.RunAsync,
     ["tracing"] = TracingScenario.RunAsync,
+    ["transfer"] = TransferScenario.RunAsync,
     ["used-store"] = UsedStoreScenario.RunAsync,
     [WorkloadProgram.Command] = arguments => WorkloadProgram.RunAsync(arguments.Values),
     ["workloads"] = WorkloadsScenario.RunAsync,

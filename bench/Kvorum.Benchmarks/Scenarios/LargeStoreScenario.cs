@@ -94,9 +94,9 @@ internal sealed class LargeStoreScenario : IDisposable
     private static long AppliedIndex(StoreNode node) =>
         (long?)JsonNode.Parse(Http.Poll(() => Http.Get(node.Url), minutesMax: 30))?["status"]?["last_applied"] ?? 0;
 
-    private static long LargestSnapshotFile(StoreNode node, string pattern) =>
-        new DirectoryInfo($"{node.DataPath}/snap") is { Exists: true } folder
-            ? folder.GetFiles(pattern).Select(file => file.Exists ? file.Length : 0).DefaultIfEmpty().Max()
+    private static long FileBytes(StoreNode node, string name, string pattern) =>
+        new DirectoryInfo($"{node.DataPath}/{name}") is { Exists: true } folder
+            ? folder.GetFiles(pattern).Sum(file => file.Exists ? file.Length : 0)
             : 0;
 
     private static void Start(StoreNode node)
@@ -136,12 +136,12 @@ internal sealed class LargeStoreScenario : IDisposable
         var isInterrupted = false;
         for (; AppliedIndex(learner) < target; await Task.Delay(isInterrupted ? 100 : 20))
         {
-            var (sent, received) = (LargestSnapshotFile(Node, "*.snap"), LargestSnapshotFile(learner, "*.tmp"));
+            var (sent, received) = (FileBytes(Node, "engine", "*.sst"), FileBytes(learner, "snap", "*.tmp"));
             if (!isInterrupted && received > sent / 2)
             {
                 learner.Kill();
                 isInterrupted = true;
-                Add("learner: snapshot", Share(sent));
+                Add("learner: the leader's files", Share(sent));
                 Add("learner: killed", $"after {Time(clock)}, with {(double)received / sent:P0} of it");
                 learner.Start(join);
             }

@@ -1,0 +1,132 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Kvorum.Client;
+using Kvorum.TestSupport;
+
+namespace Kvorum.Benchmarks;
+
+/// <summary>
+/// <c>transfer [large|small] [keys] [rounds] [stores]</c>: the time and CPU time that it takes to send a store to an
+/// empty learner, by turns on each store.
+/// </summary>
+/// <remarks>Large values are <see cref="Pods"/> of 15 kB. Small ones are those of <c>engines</c>.</remarks>
+internal static class TransferScenario
+{
+    private const long QuotaBytes = 64L << 30;
+
+    public static async Task<int> RunAsync(Arguments arguments)
+    {
+        var isLarge = arguments.Text(0, "large") is "large" or "small"
+            ? arguments.Text(0, "large") == "large"
+            : throw new UsageException("Expected 'large' or 'small' as the first argument.");
+        var (keys, rounds) = (arguments.Count(1, isLarge ? 20_000 : 2_000_000), arguments.Count(2, 3));
+        var names = arguments.Text(3, "rocksdb,etcd").Split(',');
+        using var workspace = new Workspace("transfer");
+        var stores = Array.ConvertAll(names, name => new Pair(workspace, name));
+        foreach (var store in stores)
+        {
+            await store.FillAsync(isLarge, keys);
+        }
+
+        var runs = Enumerable.Range(0, rounds).SelectMany(_ => stores)
+            .ToLookup(store => store, store => store.Measure());
+        Console.WriteLine($"""
+            {keys:N0} {(isLarge ? "large" : "small")} values; medians of {rounds} rounds, in seconds.
+
+            | Store | Time | CPU time of both ends | of the sender | of the receiver |
+            |---|--:|--:|--:|--:|
+            """);
+        foreach (var run in runs)
+        {
+            Func<Cost, double>[] columns =
+                [cost => cost.Time, cost => cost.Sender + cost.Receiver, cost => cost.Sender, cost => cost.Receiver];
+            var cells = columns.Select(column => $"{run.Select(column).Median():N2}");
+            Console.WriteLine($"| {run.Key.Name} | {string.Join(" | ", cells)} |");
+        }
+
+        return 0;
+    }
+
+    private sealed record Cost(double Time, double Sender, double Receiver);
+
+    private sealed class Pair(Workspace workspace, string name)
+    {
+        private readonly StoreNode[] _nodes =
+            workspace.CreateNodes(name == Programs.Etcd ? Programs.Etcd : Programs.Built, 2);
+
+        private Stopwatch? _sinceLast;
+
+        public string Name => name;
+
+        /// <summary>etcd would otherwise keep the log of 20,000 writes, and send that.</summary>
+        private string Flags => $"--quota-backend-bytes {QuotaBytes} "
+            + (name == Programs.Etcd ? "--snapshot-count 10000" : $"--engine {name}");
+
+        private StoreNode Sender => _nodes[0];
+
+        private StoreNode Receiver => _nodes[1];
+
+        public async Task FillAsync(bool isLarge, int keys)
+        {
+            Sender.Start($"{Flags} {StoreNode.InitialCluster(Sender)}");
+            Sender.WaitUntilHealthy();
+            if (isLarge)
+            {
+                using var client = new KvorumClient(
+                    new KvorumClientOptions { Endpoints = [new(Sender.Url)], Timeout = TimeSpan.FromMinutes(1) });
+                await Parallel.ForAsync(
+                    0, keys, new ParallelOptions { MaxDegreeOfParallelism = 32 },
+                    async (key, cancel) => await client.PutAsync(Pods.Key(key), Pods.Value(key, 0), cancel: cancel));
+            }
+            else
+            {
+                Sender.Bench($"--op fill --clients 1000 --keys {keys}");
+            }
+
+            WaitUntilIdle(Sender);
+        }
+
+        public Cost Measure()
+        {
+            // A leader keeps a snapshot for 30 s after its transfer, and must not send that one again.
+            Thread.Sleep(_sinceLast is null ? 0 : (int)Math.Max(0, 35_000 - _sinceLast.ElapsedMilliseconds));
+            WaitUntilIdle(Sender);
+            var added = Control($"member add {Receiver.Name} --learner --peer-urls={Receiver.PeerUrl}");
+            var (target, before, clock) = (AppliedIndex(Sender), Sender.Process.CpuTime(), Stopwatch.StartNew());
+            Receiver.Start($"{Flags} {StoreNode.InitialCluster(_nodes)} --initial-cluster-state existing");
+            Http.Poll(() => AppliedIndex(Receiver) >= target ? "done" : null, intervalMilliseconds: 50, minutesMax: 60);
+            var time = clock.Elapsed.TotalSeconds;
+            WaitUntilIdle(Receiver); // Work that was put off counts too.
+            var cost = new Cost(
+                time, (Sender.Process.CpuTime() - before).TotalSeconds, Receiver.Process.CpuTime().TotalSeconds);
+            var hasInstalled = Regex.IsMatch(
+                Http.Get($"{Receiver.Url}/metrics"),
+                @"\n(kvorum_snapshots_installed_total|etcd_network_snapshot_receive_success\S*) [1-9]");
+            Console.WriteLine($"{name}: {cost}");
+            Receiver.Kill();
+            Control($"member remove {Regex.Match(added, @"Member\s+([0-9a-f]+) added").Groups[1].Value}");
+            Directory.Delete(Receiver.DataPath, recursive: true);
+            _sinceLast = Stopwatch.StartNew();
+            return hasInstalled ? cost : throw new UsageException($"{name} sent its log. Use more keys.");
+        }
+
+        private static long AppliedIndex(StoreNode node) => long.Parse(
+            (string?)JsonNode.Parse(Http.Post($"{node.Url}/v3/maintenance/status", "{}"))?["raftAppliedIndex"] ?? "0",
+            null);
+
+        /// <summary>Until it uses less than a tenth of a core.</summary>
+        private static void WaitUntilIdle(StoreNode node)
+        {
+            TimeSpan before;
+            do
+            {
+                before = node.Process.CpuTime();
+                Thread.Sleep(500);
+            }
+            while (node.Process.CpuTime() - before > TimeSpan.FromMilliseconds(50));
+        }
+
+        private string Control(string arguments) => Programs.Run("etcdctl", $"--endpoints={Sender.Url} {arguments}");
+    }
+}
