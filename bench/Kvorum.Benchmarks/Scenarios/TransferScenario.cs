@@ -55,6 +55,8 @@ internal static class TransferScenario
         private readonly StoreNode[] _nodes =
             workspace.CreateNodes(name == Programs.Etcd ? Programs.Etcd : Programs.Built, 2);
 
+        private Stopwatch? _sinceLast;
+
         public string Name => name;
 
         /// <summary>etcd would otherwise keep the log of 20,000 writes, and send that.</summary>
@@ -67,7 +69,8 @@ internal static class TransferScenario
 
         public async Task FillAsync(bool isLarge, int keys)
         {
-            StartSender();
+            Sender.Start($"{Flags} {StoreNode.InitialCluster(Sender)}");
+            Sender.WaitUntilHealthy();
             if (isLarge)
             {
                 using var client = new KvorumClient(
@@ -81,13 +84,13 @@ internal static class TransferScenario
                 Sender.Bench($"--op fill --clients 1000 --keys {keys}");
             }
 
-            Sender.Stop();
+            WaitUntilIdle(Sender);
         }
 
-        /// <summary>The sender is started for each round, so that it has no snapshot left from the last one.</summary>
         public Cost Measure()
         {
-            StartSender();
+            // A leader keeps a snapshot for 30 s after its transfer, and must not send that one again.
+            Thread.Sleep(_sinceLast is null ? 0 : (int)Math.Max(0, 35_000 - _sinceLast.ElapsedMilliseconds));
             WaitUntilIdle(Sender);
             var added = Control($"member add {Receiver.Name} --learner --peer-urls={Receiver.PeerUrl}");
             var (target, before, clock) = (AppliedIndex(Sender), Sender.Process.CpuTime(), Stopwatch.StartNew());
@@ -104,7 +107,7 @@ internal static class TransferScenario
             Receiver.Kill();
             Control($"member remove {Regex.Match(added, @"Member\s+([0-9a-f]+) added").Groups[1].Value}");
             Directory.Delete(Receiver.DataPath, recursive: true);
-            Sender.Stop();
+            _sinceLast = Stopwatch.StartNew();
             return hasInstalled ? cost : throw new UsageException($"{name} sent its log. Use more keys.");
         }
 
@@ -125,11 +128,5 @@ internal static class TransferScenario
         }
 
         private string Control(string arguments) => Programs.Run("etcdctl", $"--endpoints={Sender.Url} {arguments}");
-
-        private void StartSender()
-        {
-            Sender.Start($"{Flags} {StoreNode.InitialCluster(Sender)}");
-            Sender.WaitUntilHealthy();
-        }
     }
 }
