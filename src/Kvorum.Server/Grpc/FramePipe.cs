@@ -29,6 +29,11 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
             return base.SendOnlyAsync(message, call);
         }
 
+        if (bytes > MemoryCosts.IncludedBytes)
+        {
+            _output.GetSpan(GrpcFraming.HeaderBytes + bytes); // One block, which the pool counts as a response.
+        }
+
         Counters?.CountSent(bytes);
         GrpcFraming.Write(_output, message);
         return default;

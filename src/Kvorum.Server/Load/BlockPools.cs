@@ -17,39 +17,43 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
 {
     public const int BlockBytes = 4096;
 
-    public const int LargeBlockBytes = 64 << 10;
+    public const int StockBlockBytes = 64 << 10;
 
     private const int StockBytesMax = 16 << 20;
     private const int ReportedBytes = 1 << 20;
 
-    private readonly ConcurrentQueue<LargeBlock> _stock = new();
+    private readonly ConcurrentQueue<StockBlock> _stock = new();
     private readonly Action _grown;
     private long _stockBytesLeft;
+    private long _responseBytesLeft;
     private long _bytesLeft;
     private long _rentedBytes;
 
     /// <param name="grown">Called whenever <see cref="RentedBytes"/> rises to a whole mebibyte, under any lock.</param>
     public BlockPools(long pooledBytesMax, Action grown)
     {
-        _stockBytesLeft = Math.Min(pooledBytesMax / 2, StockBytesMax);
+        _stockBytesLeft = _responseBytesLeft = Math.Min(pooledBytesMax / 2, StockBytesMax);
         (_bytesLeft, _grown) = (pooledBytesMax - _stockBytesLeft, grown);
     }
 
     /// <summary>In small blocks, whose number has no fixed limit.</summary>
     public long RentedBytes => Volatile.Read(ref _rentedBytes);
 
-    /// <summary>For the streams of a connection, which may keep a few bytes for a long time.</summary>
-    public static MemoryPool<byte> SmallBlocksOf(MemoryPool<byte> pool) => (pool as SocketPool)?.Small ?? pool;
+    /// <summary>Streams may keep a few bytes for a long time, so they take nothing from the stock.</summary>
+    public static MemoryPool<byte> ForStreams(MemoryPool<byte> pool) => (pool as SocketPool)?.Streams ?? pool;
+
+    /// <summary>Whether the blocks for whole rows and responses add up to less than the stock.</summary>
+    public static bool HasRoom(MemoryPool<byte> pool) => pool is StreamPool { HasRoom: true };
 
     public MemoryPool<byte> Create(MemoryPoolOptions? options = null) => new SocketPool(this);
 
     private static Memory<byte> Pinned(int bytes) =>
         MemoryMarshal.CreateFromPinnedArray(GC.AllocateUninitializedArray<byte>(bytes, pinned: true), 0, bytes);
 
-    private LargeBlock? TryRentLarge() =>
+    private StockBlock? TryRentStock() =>
         _stock.TryDequeue(out var block) ? block
-        : Volatile.Read(ref _stockBytesLeft) > 0 && Interlocked.Add(ref _stockBytesLeft, -LargeBlockBytes) >= 0
-            ? new LargeBlock(_stock)
+        : Volatile.Read(ref _stockBytesLeft) > 0 && Interlocked.Add(ref _stockBytesLeft, -StockBlockBytes) >= 0
+            ? new StockBlock(_stock)
         : null;
 
     private void CountRented()
@@ -62,7 +66,7 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
 
     private sealed class SocketPool(BlockPools pools) : MemoryPool<byte>
     {
-        public SmallPool Small { get; } = new(pools);
+        public StreamPool Streams { get; } = new(pools);
 
         /// <summary>The size that is always available.</summary>
         public override int MaxBufferSize => BlockBytes;
@@ -70,21 +74,30 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, BlockBytes);
-            return pools.TryRentLarge() ?? Small.Rent();
+            return pools.TryRentStock() ?? Streams.Rent();
         }
 
-        protected override void Dispose(bool disposing) => Small.Dispose();
+        protected override void Dispose(bool disposing) => Streams.Dispose();
     }
 
-    private sealed class SmallPool(BlockPools pools) : MemoryPool<byte>
+    private sealed class StreamPool(BlockPools pools) : MemoryPool<byte>
     {
         private readonly ConcurrentQueue<Block> _free = new();
 
-        public override int MaxBufferSize => BlockBytes;
+        /// <summary>Kestrel would take a block for a whole row from the shared pool too, but uncounted.</summary>
+        public override int MaxBufferSize => StockBlockBytes;
+
+        public bool HasRoom => Volatile.Read(ref pools._responseBytesLeft) > 0;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
         {
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, BlockBytes);
+            if (minBufferSize > BlockBytes)
+            {
+                var bytes = LargeArray.Rent(minBufferSize);
+                Interlocked.Add(ref pools._responseBytesLeft, -bytes.Length);
+                return new ResponseBlock(pools, bytes);
+            }
+
             pools.CountRented();
             return _free.TryDequeue(out var block)
                 ? block
@@ -94,11 +107,22 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         protected override void Dispose(bool disposing) => _free.Clear();
     }
 
-    private sealed class LargeBlock(ConcurrentQueue<LargeBlock> stock) : IMemoryOwner<byte>
+    private sealed class StockBlock(ConcurrentQueue<StockBlock> stock) : IMemoryOwner<byte>
     {
-        public Memory<byte> Memory { get; } = LargeArray.Retry(Pinned, LargeBlockBytes);
+        public Memory<byte> Memory { get; } = LargeArray.Retry(Pinned, StockBlockBytes);
 
         public void Dispose() => stock.Enqueue(this);
+    }
+
+    private sealed class ResponseBlock(BlockPools pools, byte[] bytes) : IMemoryOwner<byte>
+    {
+        public Memory<byte> Memory => bytes;
+
+        public void Dispose()
+        {
+            Interlocked.Add(ref pools._responseBytesLeft, bytes.Length);
+            ArrayPool<byte>.Shared.Return(bytes);
+        }
     }
 
     /// <param name="free">Where it returns to; null for a block that is used once.</param>

@@ -97,7 +97,7 @@ internal sealed class ConnectionBudget
         // The memory outside the heap holds the TLS library's buffers for the first connections only.
         var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
-        using var buffers = new ConnectionBuffers(BlockPools.SmallBlocksOf(pool), CountBuffered) { HasRoom = HasRoom };
+        using var buffers = new ConnectionBuffers(BlockPools.ForStreams(pool), CountBuffered);
         var open = _connections.Add(connection, buffers, MemoryCosts.ConnectionBytes + (isSecure ? tlsBytes : 0));
         connection.Features.Set<IMemoryPoolFeature>(buffers);
         connection.Features.Set(open);
@@ -200,9 +200,6 @@ internal sealed class ConnectionBudget
         });
         await next(open.Context).ConfigureAwait(false);
     }
-
-    /// <summary>An eighth of the amount at which connections are closed.</summary>
-    private bool HasRoom() => BufferedBytes < _budget.BytesMax / 16;
 
     private void CountBuffered(long bytes)
     {

@@ -24,17 +24,20 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
 
     public MemoryPool<byte> MemoryPool => this;
 
-    /// <summary>Kestrel would take a longer block from the shared pool too, but uncounted.</summary>
-    public override int MaxBufferSize => BlockPools.LargeBlockBytes;
+    public override int MaxBufferSize => pool.MaxBufferSize;
 
-    /// <summary>Whether the streams of all connections hold little.</summary>
-    public Func<bool> HasRoom { get; init; } = static () => false;
+    /// <inheritdoc cref="BlockPools.HasRoom"/>
+    public bool HasRoom => BlockPools.HasRoom(pool);
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
-        var blocks = Math.Max(1, (minBufferSize + BlockPools.BlockBytes - 1) / BlockPools.BlockBytes);
-        var block = new Block(this, (blocks == 1 ? pool : Shared).Rent(minBufferSize), blocks);
-        Count(blocks);
+        if (minBufferSize > BlockPools.BlockBytes)
+        {
+            return pool.Rent(minBufferSize); // A reservation covers it, or else the pool had room.
+        }
+
+        var block = new Block(this, pool.Rent(minBufferSize));
+        Count(1);
         return block;
     }
 
@@ -60,14 +63,14 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
         }
     }
 
-    private sealed class Block(ConnectionBuffers owner, IMemoryOwner<byte> block, int blocks) : IMemoryOwner<byte>
+    private sealed class Block(ConnectionBuffers owner, IMemoryOwner<byte> block) : IMemoryOwner<byte>
     {
         public Memory<byte> Memory => block.Memory;
 
         public void Dispose()
         {
             block.Dispose();
-            owner.Count(-blocks);
+            owner.Count(-1);
         }
     }
 }

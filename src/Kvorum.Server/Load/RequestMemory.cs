@@ -138,7 +138,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// <summary>Reserves for a response that stays in the web server's buffers after its request has ended.</summary>
     /// <returns>False if the request must wait until its response has been read.</returns>
     public bool TryBufferResponse(int bytes) => bytes <= MemoryCosts.IncludedBytes
-        || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasRoom() is true && Response.TryGrow(bytes));
+        || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasRoom is true && Response.TryGrow(bytes));
 
     public void ReleaseResponse() => _response?.Shrink(0);
 

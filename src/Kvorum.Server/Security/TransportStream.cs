@@ -13,6 +13,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
 {
     private bool _isShakingHands = true;
     private bool _hasTurn;
+    private long _examinedBytes;
 
     /// <summary>If set, a read waits for a complete record.</summary>
     public TlsRecords? Records { get; init; }
@@ -53,8 +54,10 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
             HasHeard |= !received.IsEmpty;
             received.Slice(0, count).CopyTo(buffer.Span);
             Records?.Take(count);
-            var taken = received.GetPosition(count);
-            transport.Input.AdvanceTo(taken, ready == 0 ? received.End : taken);
+
+            // Examining less than before could carry the pipe past its limit without pausing the socket.
+            _examinedBytes = (ready == 0 ? received.Length : Math.Max(count, _examinedBytes)) - count;
+            transport.Input.AdvanceTo(received.GetPosition(count), received.GetPosition(count + _examinedBytes));
             if (read.IsCanceled)
             {
                 throw new OperationCanceledException("The read was cancelled.");

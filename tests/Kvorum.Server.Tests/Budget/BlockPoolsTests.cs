@@ -5,7 +5,7 @@ namespace Kvorum.Server.Tests.Budget;
 
 public sealed class BlockPoolsTests
 {
-    private const int Large = BlockPools.LargeBlockBytes;
+    private const int Large = BlockPools.StockBlockBytes;
     private const int Small = BlockPools.BlockBytes;
 
     [Theory]
@@ -32,23 +32,30 @@ public sealed class BlockPoolsTests
     public void Streams_take_nothing_from_the_stock()
     {
         using var sockets = new BlockPools(1 << 30, () => { }).Create();
-        using var block = BlockPools.SmallBlocksOf(sockets).Rent(Small);
+        using var block = BlockPools.ForStreams(sockets).Rent(Small);
 
         Assert.Equal(Small, block.Memory.Length);
     }
 
     [Fact]
-    public void A_long_block_of_a_stream_is_counted()
+    public void Unread_responses_use_up_the_room_but_close_no_connection()
     {
-        var counted = 0L;
-        using var buffers = new ConnectionBuffers(MemoryPool<byte>.Shared, change => counted += change);
+        var (counted, pools) = (0L, new BlockPools(2 * Large, () => { }));
+        using var sockets = pools.Create();
+        using var buffers = new ConnectionBuffers(BlockPools.ForStreams(sockets), change => counted += change);
         var pipe = new Pipe(new PipeOptions(buffers));
 
-        pipe.Writer.GetSpan(30_000);
-        Assert.Equal(8 * Small, counted);
+        for (var i = 0; i < 2; i++)
+        {
+            Assert.True(buffers.HasRoom);
+            pipe.Writer.GetSpan(30_000);
+            pipe.Writer.Advance(30_000);
+        }
+
+        Assert.Equal((false, 0, 0), (buffers.HasRoom, counted, pools.RentedBytes));
         pipe.Writer.Complete();
         pipe.Reader.Complete();
-        Assert.Equal(0, counted);
+        Assert.True(buffers.HasRoom);
     }
 
     [Fact]

@@ -43,14 +43,14 @@ public sealed class TransportStreamTests
         byte[] first = [23, 3, 3, 0, 2, 7, 7], second = [23, 3, 3, 0x3E, 0x80, .. new byte[16_000]];
         var received = new byte[32 << 10];
 
-        var writing = pipe.Writer.WriteAsync((byte[])[.. first, .. second[..arrived]], cancel);
+        var writing = pipe.Writer.WriteAsync((byte[])[.. first, .. second[..arrived]], cancel).AsTask();
         Assert.Equal(3, await stream.ReadAsync(received.AsMemory(0, 3), cancel));
         Assert.Equal(4, await stream.ReadAsync(received, cancel));
-        var waiting = stream.ReadAsync(Memory<byte>.Empty, cancel);
+        var waiting = stream.ReadAsync(Memory<byte>.Empty, cancel).AsTask();
         await writing;
         Assert.False(waiting.IsCompleted);
 
-        writing = pipe.Writer.WriteAsync(second.AsMemory(arrived), cancel);
+        writing = pipe.Writer.WriteAsync(second.AsMemory(arrived), cancel).AsTask();
         Assert.Equal(0, await waiting);
         Assert.Equal(second, received[..await stream.ReadAsync(received, cancel)]);
         await writing;
