@@ -205,7 +205,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var need = Need.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
-        var probe = new RangeQuery(query.Key, default) { CountOnly = true };
+        var probe = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue }; // It waits, but reads no row.
         await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
         var view = Node.OpenView();
         try
