@@ -48,7 +48,7 @@ internal sealed class TestDirectory : IDisposable
     /// <summary>An engine that compresses large values once the version allows it and its sizes are counted.</summary>
     public static IEngine OpenRoomy(string path)
     {
-        var engine = RocksEngine.Open(path, Options);
+        var engine = RocksDirectory.Open(path, Options, new EngineIdentity(1, 1));
         engine.LimitWaste(RoomyBytes);
         return engine;
     }

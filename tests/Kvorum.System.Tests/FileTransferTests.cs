@@ -16,7 +16,7 @@ public sealed class FileTransferTests
     ];
 
     [Fact]
-    public Task A_new_member_gets_files_and_has_the_same_rows_after_a_crash() => RunAsync(async (cluster, first) =>
+    public Task A_new_member_gets_files_and_keeps_their_rows_after_a_crash() => RunAsync(null, async (cluster, first) =>
     {
         var second = cluster.Join();
         await AgreeAsync(cluster, first, second);
@@ -32,7 +32,7 @@ public sealed class FileTransferTests
     {
         Assert.SkipUnless(ReleasedBuild.Live.Contains("0.4"), "Earlier releases cannot open this cluster version.");
         var released = await ReleasedBuild.ProgramAsync("0.4");
-        await RunAsync(async (cluster, first) =>
+        await RunAsync(released, async (cluster, first) =>
         {
             var second = cluster.Join();
             await AgreeAsync(cluster, first, second);
@@ -59,25 +59,40 @@ public sealed class FileTransferTests
         }
     }
 
-    /// <summary>Runs a story on one node whose log no longer has its first entries.</summary>
-    private static Task RunAsync(Func<Cluster, ClusterNode, Task> story)
+    /// <summary>Runs a story on one node of this build, whose log no longer has its first entries.</summary>
+    /// <param name="upgradedFrom">A released program that forms the cluster. The upgrade is not finalized.</param>
+    private static async Task RunAsync(string? upgradedFrom, Func<Cluster, ClusterNode, Task> story)
     {
         Assert.SkipWhen(RocksLibrary.Missing is not null, RocksLibrary.Missing ?? "");
-        return Cluster.RunAsync(
-            1,
-            async cluster =>
+        using var cluster = new Cluster(1, dataDirOf: null, Flags);
+        var (first, random) = (cluster.Nodes[0], new Random(1));
+        try
+        {
+            if (upgradedFrom is not null)
             {
-                var (first, random) = (await cluster.LeaderAsync(), new Random(1));
-                for (var i = 0; i < 30; i++)
-                {
-                    await first.PutAsync($"key{i % 20}", random.GetHexString(15_000));
-                }
+                first.CommandLine = [upgradedFrom, .. first.Arguments];
+                first.Start();
+                await cluster.LeaderAsync();
+                await first.PutAsync("before", "the upgrade");
+                Assert.Equal(0, await first.StopAsync());
+                first.CommandLine = null;
+            }
 
-                await Wait.UntilAsync(
-                    "a truncated log", Wait.Usual, async () => (await first.StateAsync())?.LogStartIndex > 5);
-                await story(cluster, first);
-            },
-            Flags);
+            first.Start();
+            await cluster.LeaderAsync();
+            for (var i = 0; i < 30; i++)
+            {
+                await first.PutAsync($"key{i % 20}", random.GetHexString(15_000));
+            }
+
+            await Wait.UntilAsync(
+                "a truncated log", Wait.Usual, async () => (await first.StateAsync())?.LogStartIndex > 5);
+            await story(cluster, first);
+        }
+        catch (Exception e)
+        {
+            throw new ClusterStoryException(e, cluster.Logs());
+        }
     }
 
     private static async Task AgreeAsync(Cluster cluster, ClusterNode one, ClusterNode other)
