@@ -61,8 +61,9 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
             Switch.Prepare();
         }
-        catch
+        catch (Exception e) when (IsRefusal(e))
         {
+            // Any other failure stops the node, and the files tell its next start to ask for rows.
             DropReceived();
             throw;
         }
@@ -70,14 +71,19 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
     public void DropReceived() => Remove(Switch.Incoming);
 
-    /// <summary>Removes what a crash has left. The engine must be open, so that no other process has it.</summary>
-    /// <returns>Whether there were received files.</returns>
+    /// <summary>Removes what a crash has left. The node's data directory must be locked.</summary>
+    /// <returns>Whether there were received files that no switch was committed to.</returns>
     public bool DropLeftovers()
     {
+        Switch.Finish(); // Once it is committed, the received files are the only state.
         var hasReceived = disk.List(Switch.Incoming).Count > 0;
         Array.ForEach([Switch.Incoming, _outgoing, $"{_outgoing}.tmp"], Remove);
         return hasReceived;
     }
+
+    /// <summary>The failures that <see cref="IFileEngine"/> lists as harmless.</summary>
+    private static bool IsRefusal(Exception error) => error is (IOException and not SyncFailedException)
+        or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;
 
     private static void Remove(string directory)
     {

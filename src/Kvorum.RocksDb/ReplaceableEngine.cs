@@ -31,12 +31,12 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     public ReplaceableEngine(IDisk disk, string path, RocksOptions options, EngineIdentity identity)
     {
         _open = () => (RocksEngine)RocksEngine.Open(path, options, identity);
+        _transfer = new FileTransfer(disk, path, options, identity);
+        _needsRows = _transfer.DropLeftovers(); // Opening writes, and they may have filled the disk.
         _engine = _open();
         try
         {
-            _transfer = new FileTransfer(disk, path, options, identity);
             _format = RocksDb.FileFormat.Of(path);
-            _needsRows = _transfer.DropLeftovers();
         }
         catch
         {
@@ -84,7 +84,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         lock (_switching)
         {
-            _engine.Flush(); // Closing would do it while readers wait.
+            _engine.Flush(); // Closing would not report a failure.
             Interlocked.Exchange(ref _isSwitching, 1);
             try
             {

@@ -10,8 +10,15 @@ public static class RocksDirectory
     /// Opens the engine as <see cref="RocksEngine.Open"/> does, with the same exceptions. It can also send its files to
     /// another member, and replace them with the leader's.
     /// </summary>
-    public static IEngine Open(string path, RocksOptions options, EngineIdentity identity) =>
-        new ReplaceableEngine(new FileDisk(), path, options, identity);
+    /// <remarks>
+    /// It first deletes the files of an interrupted transfer, so the node's data directory must be locked, as it is in
+    /// <see cref="Kvorum.Server.StorageEngine.Open"/>.
+    /// </remarks>
+    public static IEngine Open(string path, RocksOptions options, EngineIdentity identity)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        return new ReplaceableEngine(new FileDisk(), path, options, identity);
+    }
 
     /// <summary>
     /// The paths of a closed engine's files, also if a crash interrupted their replacement. Changes nothing.

@@ -125,6 +125,27 @@ public sealed class FileSnapshotTests : IAsyncDisposable
         await CatchUpAsync(Refused, Installed);
     }
 
+    [Fact]
+    public async Task A_member_refuses_local_reads_only_while_it_switches_to_the_files()
+    {
+        var query = new RangeQuery("0/"u8.ToArray(), "00"u8.ToArray());
+        Exception? refusal = null;
+        var disk = new HookedDisk(step =>
+        {
+            if (Is(step, "rename", DamageNote.Name))
+            {
+                refusal = Record.Exception(() => _cluster[Laggard].ReadLocally(query));
+            }
+        });
+        _open = (node, path) => OpenRocks(node, path, node == Laggard ? disk : null);
+        await StartAsync();
+        await FallBehindAsync();
+        await CatchUpAsync(Installed);
+
+        Assert.IsType<OverloadedException>(refusal);
+        Assert.Equal(20, _cluster[Laggard].ReadLocally(query).Count);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -245,6 +245,89 @@ public sealed class FileTransferTests : IDisposable
         Assert.Empty(Directory.GetDirectories(PathOf(2)));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Lack_of_memory_is_a_refusal_and_a_fatal_failure_makes_the_next_start_ask_for_rows(bool isMemory)
+    {
+        Exception failure = isMemory ? new InsufficientMemoryException() : new InvariantException("A bug.");
+        using (TestMachine sender = With("new", Open(1)), receiver = Open(2))
+        {
+            var source = TestMachine.Source(Send(sender));
+            var error = Record.Exception(() => ((IFileEngine)receiver.Engine).ReceiveFiles(source, _ => throw failure));
+            Assert.Same(failure, error);
+        }
+
+        Assert.Equal(isMemory, FileReceiver.IsHarmless(failure));
+        using var restarted = Open(2);
+        Assert.Equal(isMemory, ((IFileEngine)restarted.Engine).FileFormat != 0);
+    }
+
+    [Fact]
+    public void Compressed_values_and_their_sizes_arrive_unchanged()
+    {
+        var large = new string('v', Compression.ValueBytesMin);
+        using var log = new LineLogger();
+        using (TestMachine sender = Open(1), receiver = Open(2))
+        {
+            sender.Engine.LimitWaste(TestDirectory.RoomyBytes);
+            sender.Apply(new SetClusterVersion(ClusterVersion.CompressedValues));
+            sender.Machine.Publish();
+            sender.Engine.DoMaintenance(); // Values are compressed once the sizes are counted and published.
+            With("small", sender);
+            With(large + "old", sender);
+            With(large, sender);
+
+            Verify(sender, receiver, log);
+            Assert.True(receiver.Machine.TrySwitchToFiles());
+
+            Assert.Equal(large, receiver.Get("key"));
+            Assert.Equal(sender.Snapshot(), receiver.Snapshot());
+        }
+
+        Assert.InRange(SizesOf(2).Saved, large.Length, 2L * large.Length);
+        Assert.Equal(SizesOf(1), SizesOf(2));
+
+        DataSizes SizesOf(ulong node)
+        {
+            var database = new Database(PathOf(node), TestDirectory.Options);
+            var stored = database.Get(database.NewestReads, Keys.Sizes);
+            database.LetGo();
+            return DataSizes.Decode(stored ?? [], "");
+        }
+    }
+
+    [Fact]
+    public void Files_that_were_refused_for_a_long_read_no_longer_wait_for_the_applier()
+    {
+        using TestMachine sender = With("new", Open(1)), receiver = With("old", Open(2));
+        using var log = new LineLogger();
+        using var view = receiver.Engine.OpenView();
+        var (files, write) = Verify(sender, receiver, log);
+        List<Input> posted = [];
+
+        Assert.False(files.TryInstall(posted.Add));
+
+        Assert.Equal<Input?>(files.ResponseTo(write), Assert.Single(posted));
+        files.Refuse(write.From, write.Snapshot with { Length = 1 }, "Another snapshot is refused.");
+        Assert.Null(files.ResponseTo(write));
+    }
+
+    [Theory]
+    [InlineData("incoming")]
+    [InlineData("outgoing")]
+    [InlineData("outgoing.tmp")]
+    public void Leftovers_are_deleted_before_the_database_is_opened(string name)
+    {
+        var leftover = Directory.CreateDirectory(Path.Combine(PathOf(1), name)).FullName;
+        File.WriteAllText(Path.Combine(leftover, "000001.sst"), "It fills the disk.");
+        DamageNote.Write(PathOf(1), "The database cannot be opened.");
+
+        Assert.Throws<EngineCorruptException>(() => Open(1));
+
+        Assert.False(Directory.Exists(leftover));
+    }
+
     [Fact]
     public void An_open_view_keeps_its_state_and_prevents_the_switch()
     {
@@ -340,6 +423,21 @@ public sealed class FileTransferTests : IDisposable
 
     private static void Receive(TestMachine receiver, byte[] files) =>
         ((IFileEngine)receiver.Engine).ReceiveFiles(TestMachine.Source(files, chunk: 10_000), _ => { });
+
+    /// <summary>Delivers the sender's files in one chunk, which a node verifies and does not install yet.</summary>
+    private static (FileReceiver Files, WriteChunk Write) Verify(
+        TestMachine sender, TestMachine receiver, LineLogger log)
+    {
+        SnapshotStore from = new(new CrashDisk(), "/snap", default), to = new(new CrashDisk(), "/snap", default);
+        using var writer = from.CreateForFiles(KvMachine.KeptBy(sender.Engine).Entry, Membership.Empty);
+        writer.Write(Send(sender));
+        var snapshot = writer.Publish();
+        var raw = from.ReadRaw(snapshot, 0, int.MaxValue);
+        var write = new WriteChunk(new NodeId(1), snapshot, 0, raw);
+        var files = new FileReceiver(receiver.Machine, to, log);
+        Assert.Null(files.OnStored(write, to.Receive(snapshot, 0, raw)));
+        return (files, write);
+    }
 
     private string PathOf(ulong node) => Path.Combine(_directory.Path, $"{node}");
 

@@ -2,8 +2,9 @@ namespace Kvorum.Kv;
 
 /// <summary>An engine that can send its files to another replica's, in place of the rows of a snapshot.</summary>
 /// <remarks>
-/// One thread sends and receives, and it need not be the writer's. If either fails with an
-/// <see cref="System.IO.IOException"/> or an <see cref="EngineCorruptException"/>, the engine's state is unaffected.
+/// One thread sends and receives, and it need not be the writer's. These failures of either are harmless, and leave
+/// the engine as it was: an <see cref="System.IO.IOException"/> other than a failed sync, denied access, lack of
+/// memory, and an <see cref="EngineCorruptException"/>. Any other must stop the node.
 /// </remarks>
 public interface IFileEngine : IEngine
 {

@@ -370,7 +370,7 @@ internal sealed class Applier
             {
                 LoadRows(snapshot);
             }
-            else if (!Receiver.TryInstall(_post))
+            else if (!TryInstallFiles())
             {
                 return;
             }
@@ -389,6 +389,12 @@ internal sealed class Applier
         }
 
         _post(new SnapshotInstalled(snapshot));
+    }
+
+    private bool TryInstallFiles()
+    {
+        _machine.Engine.Flush(); // The switch would do it while reads are refused.
+        return Readable.WithoutReaders(() => Receiver.TryInstall(_post));
     }
 
     private void LoadRows(SnapshotDescriptor snapshot)

@@ -24,13 +24,13 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     public LogIndex? Verified => _verified?.Snapshot.LastIncluded.Index;
 
     /// <summary>Whether a failure with files leaves the node's own state and disk fit for rows.</summary>
-    public static bool IsHarmless(Exception error) =>
-        error is (IOException and not SyncFailedException) or EngineCorruptException or UnauthorizedAccessException;
+    public static bool IsHarmless(Exception error) => error is (IOException and not SyncFailedException)
+        or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;
 
     /// <summary>The response to a chunk of files that are dealt with already; null for any other.</summary>
     public ChunkWritten? ResponseTo(WriteChunk write) =>
-        write.Snapshot == _refused ? new ChunkWritten(write.From, write.Snapshot, Refusal)
-        : IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // The applier answers.
+        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // The applier answers.
+        : write.Snapshot == _refused ? new ChunkWritten(write.From, write.Snapshot, Refusal)
         : null;
 
     /// <summary>Goes on after a chunk was stored. Worker's thread.</summary>
@@ -74,10 +74,14 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     /// <param name="post">Gets the refusal, if the result is false.</param>
     public bool TryInstall(Action<Input> post)
     {
-        var (leader, snapshot) = _verified ?? throw new InvariantException("Only verified files are installed.");
+        var delivery = _verified ?? throw new InvariantException("Only verified files are installed.");
+        var (leader, snapshot) = delivery;
         if (!machine.TrySwitchToFiles())
         {
-            post(Refuse(leader, snapshot, "A long read, such as a backup, is using the current files."));
+            // In this order, so that the worker always finds the snapshot either verified or refused.
+            var refusal = Refuse(leader, snapshot, "A long read, such as a backup, is using the current files.");
+            Interlocked.CompareExchange(ref _verified, null, delivery);
+            post(refusal);
             return false;
         }
 
@@ -94,12 +98,15 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
         return new ChunkWritten(leader, snapshot, Refusal);
     }
 
-    /// <summary>Loads the records as a start would, and adds the members, which no entry may have named yet.</summary>
+    /// <summary>Checks the last entry, and adds the members, which no entry may have named yet.</summary>
+    /// <remarks>It loads no sessions or leases: a small heap has no room for them beside the live ones.</remarks>
     private static void Accept(IEngine received, SnapshotDescriptor snapshot)
     {
-        if (new KvMachine(received, new KvOptions()).Kept?.Entry is var last && last != snapshot.LastIncluded)
+        var last = KvMachine.KeptBy(received).Entry;
+        if (last != snapshot.LastIncluded || last.Index != received.Applied)
         {
-            throw new EngineCorruptException($"Expected files up to entry {snapshot.LastIncluded}, found {last}.");
+            throw new EngineCorruptException(
+                $"Expected files up to entry {snapshot.LastIncluded}, found {last} and rows up to {received.Applied}.");
         }
 
         received.PutRecord(RecordTable.Members, default, MembershipCodec.Encode(snapshot.Membership));

@@ -11,7 +11,7 @@ internal sealed class ReadableEngine(IEngine engine)
     private readonly Lock _loading = new();
     private int _isClosed;
 
-    /// <summary>Rises when the state is discarded and when it is loaded again: odd in between.</summary>
+    /// <summary>Rises before and after the state is replaced in a way that blocks readers: odd in between.</summary>
     private int _generation;
 
     /// <summary>An alarm says that the nodes differ: what is read may be wrong.</summary>
@@ -33,12 +33,24 @@ internal sealed class ReadableEngine(IEngine engine)
             return;
         }
 
+        WithoutReaders(() =>
+        {
+            engine.Discard();
+            load();
+            return true;
+        });
+    }
+
+    /// <summary>Replaces the state while new readers wait or are refused. Applier's thread.</summary>
+    /// <returns>What <paramref name="replace"/> returns.</returns>
+    public bool WithoutReaders(Func<bool> replace)
+    {
         lock (_loading)
         {
             Interlocked.Increment(ref _generation);
-            engine.Discard();
-            load();
+            var isReplaced = replace();
             Interlocked.Increment(ref _generation); // Not after a failure: the node stops, and has no state to show.
+            return isReplaced;
         }
     }
 

@@ -3,7 +3,10 @@ namespace Kvorum.RocksDb;
 /// <summary>What two engines must have in common to take each other's files.</summary>
 internal static class FileFormat
 {
-    /// <summary>Raise it with every change of what is stored, or of how it is sent.</summary>
+    /// <summary>
+    /// Raise it when files are sent differently, or store something new that no cluster version guards. What needs a
+    /// new cluster version needs no raise: the version fence keeps snapshots from members that do not support it.
+    /// </summary>
     private const ulong Layout = 1;
 
     private const string VersionOption = "rocksdb_version=";
