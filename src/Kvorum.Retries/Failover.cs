@@ -50,7 +50,7 @@ public sealed class Failover
     public static readonly TimeSpan AttemptMin = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Five round trips of 300 ms: TCP, TLS, the request, forwarding to the leader, replication.</summary>
-    private static readonly TimeSpan DistantAttempt = TimeSpan.FromMilliseconds(1600);
+    public static readonly TimeSpan DistantAttempt = TimeSpan.FromMilliseconds(1600);
 
     private readonly int _endpoints;
     private readonly TimeSpan _timeout;

@@ -34,6 +34,21 @@ public sealed class AttemptTimeoutTests
         int endpoints, int timeoutMs, int bytes, int expectedMs) =>
         Assert.Equal(expectedMs, SilenceMs(endpoints, timeoutMs, (attempt, _) => attempt.OnSending(bytes)));
 
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(3, 500)]
+    [InlineData(9, 500)]
+    public void A_short_wait_for_a_lock_gives_a_distant_endpoint_its_usual_time(int endpoints, int elapsedMs)
+    {
+        var options = new KvorumClientOptions { Endpoints = [Url], Time = _time };
+        using var wait = new WaitLimit(TimeSpan.FromMilliseconds(100), options);
+        _time.Advance(TimeSpan.FromMilliseconds(elapsedMs));
+
+        Assert.Equal(ShareOf(endpoints, options.Timeout), ShareOf(endpoints, Assert.NotNull(wait.RequestTimeout)));
+        _time.Advance(TimeSpan.FromMilliseconds(1_599 - elapsedMs));
+        Assert.False(wait.GivenUp.IsCancellationRequested);
+    }
+
     private static TimeSpan ShareOf(int endpoints, TimeSpan timeout) =>
         new Failover(endpoints, timeout).Next(TimeSpan.Zero).Limit;
 

@@ -24,9 +24,9 @@ public sealed class BlackHoleTests : IDisposable
     [InlineData("grant", 1.3)]
     [InlineData("leader", 1.3)]
     [InlineData("default", 5.3)]
-    [InlineData("lock", 1.3)]
-    [InlineData("short lock", 1.3)]
-    [InlineData("semaphore", 1.3)]
+    [InlineData("lock", 1.7)]
+    [InlineData("short lock", 1.7)]
+    [InlineData("semaphore", 1.7)]
     public async Task A_timeout_holds(string call, double secondsMax)
     {
         _clock.IsWatched.Value = true;
@@ -84,6 +84,20 @@ public sealed class BlackHoleTests : IDisposable
     }
 
     [Fact]
+    public async Task A_wait_for_a_lock_leaves_time_for_other_endpoints_despite_a_long_timeout()
+    {
+        _clock.IsWatched.Value = true;
+        using var usual = Connect(isByName: false);
+        using var client = new KvorumClient(usual.Options with { Timeout = 30 * Second });
+        var waiting = new DistributedLock(client, "l").TryAcquireAsync(3 * Second);
+
+        await Wait.UntilAsync("a short attempt", Wait.Usual, () => _clock.HasTimer(Failover.DistantAttempt));
+
+        _clock.Advance(3 * Second);
+        await Assert.ThrowsAsync<KvorumUnavailableException>(() => waiting.WaitAsync(Wait.Usual));
+    }
+
+    [Fact]
     public async Task A_wait_that_ends_before_its_request_says_why_the_attempts_fail()
     {
         _clock.IsWatched.Value = true;
@@ -92,7 +106,7 @@ public sealed class BlackHoleTests : IDisposable
         var waiting = new DistributedLock(client, "l").TryAcquireAsync(Second);
         await Wait.UntilAsync("a failed attempt", Wait.Usual, () => _clock.HasTimer(Failover.RoundPause));
 
-        _clock.Advance(Second);
+        _clock.Advance(Failover.DistantAttempt);
 
         var failure = await Assert.ThrowsAsync<KvorumUnavailableException>(() => waiting.WaitAsync(Wait.Usual));
         Assert.Contains("refused", failure.Message, StringComparison.Ordinal);

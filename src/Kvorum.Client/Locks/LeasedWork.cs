@@ -3,8 +3,6 @@ namespace Kvorum.Client;
 /// <summary>Work that needs a lease, and begins anew with another one when the lease ends under it.</summary>
 internal static class LeasedWork
 {
-    private static readonly LeaseOptions Own = new() { EndsWithClient = true };
-
     /// <param name="work">
     /// Its token fires when the caller gives up or the lease ends. What it gives owns the lease; null gives it back.
     /// </param>
@@ -21,7 +19,8 @@ internal static class LeasedWork
         return client.ThroughOutagesAsync(
             () => RunAsync(client, NextLeaseAsync, work, limit, cancel), cancel, limit?.Over ?? default);
 
-        async Task<Lease> NextLeaseAsync() => last = await GrantAsync(client, ttl, last, cancel).ConfigureAwait(false);
+        async Task<Lease> NextLeaseAsync() =>
+            last = await GrantAsync(client, ttl, last, limit, cancel).ConfigureAwait(false);
     }
 
     private static async Task<T?> RunAsync<T>(
@@ -76,21 +75,23 @@ internal static class LeasedWork
 
     /// <param name="former">It may have outlived an outage, and the caller would wait behind its own key.</param>
     private static async Task<Lease> GrantAsync(
-        KvorumClient client, TimeSpan ttl, Lease? former, CancellationToken cancel)
+        KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
     {
         try
         {
             if (former is { IsReplaced: false })
             {
-                await client.RevokeLeaseAsync(former.Id, options: null, cancel).ConfigureAwait(false);
+                await client.RevokeLeaseAsync(former.Id, Options(), cancel).ConfigureAwait(false);
             }
 
-            return await client.GrantLeaseAsync(ttl, Own, cancel).ConfigureAwait(false);
+            return await client.GrantLeaseAsync(ttl, Options(), cancel).ConfigureAwait(false);
         }
         catch (KvorumOutcomeUnknownException e)
         {
             throw Unavailable(e);
         }
+
+        LeaseOptions Options() => new() { EndsWithClient = true, Timeout = limit?.RequestTimeout };
     }
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>

@@ -100,7 +100,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     {
         Bytes key = $"{name}/{lease}";
         limit.OnResponse();
-        var token = await EnterAsync(lease, key, value, cancel).ConfigureAwait(false);
+        var token = await EnterAsync(lease, key, value, limit, cancel).ConfigureAwait(false);
         limit.OnResponse();
         var options = new ListOptions
         {
@@ -113,7 +113,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         for (var onWaiting = OnWaiting; ; onWaiting = null)
         {
             var isLastLook = limit.Over.IsCancellationRequested;
-            var (places, revision) = await ListAsync(options, cancel).ConfigureAwait(false);
+            var (places, revision) = await ListAsync(options with { Timeout = limit.RequestTimeout }, cancel)
+                .ConfigureAwait(false);
             if (places.Count == 0 || places[0].Key != key || lease.IsReplaced)
             {
                 lease.Lose($"the key {key} was deleted or restored");
@@ -142,7 +143,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// A candidate describes itself beside <c>NAME/</c>: etcd's clients take every key under it for a candidate.
     /// </summary>
     /// <returns>The revision that created the key.</returns>
-    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, CancellationToken cancel)
+    private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancel)
     {
         Bytes claim = LockClaim.Of(value is null ? Kind : "election", holdersMax, client.Time.GetUtcNow());
         if (value is { } published && !_isClaimRefused)
@@ -160,7 +161,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             }
         }
 
-        var options = new PutOptions { LeaseId = lease.Id };
+        var options = new PutOptions { LeaseId = lease.Id, Timeout = limit.RequestTimeout };
         return await client.PutAsync(key, value ?? claim, options, cancel).ConfigureAwait(false);
     }
 

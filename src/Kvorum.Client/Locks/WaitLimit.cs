@@ -6,6 +6,9 @@ internal sealed class WaitLimit : IDisposable
     /// <summary>The longest delay of the framework's timers.</summary>
     private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(uint.MaxValue - 1);
 
+    /// <summary><see cref="Failover"/> gives the first endpoint half.</summary>
+    private static readonly TimeSpan RequestTimeoutMin = 2 * Failover.DistantAttempt;
+
     private readonly TimeSpan _wait;
     private readonly KvorumClientOptions _options;
     private readonly long _beganAt;
@@ -17,7 +20,10 @@ internal sealed class WaitLimit : IDisposable
     {
         (_wait, _options, _beganAt) = (wait, options, options.Time.GetTimestamp());
         _over = new CancellationTokenSource(wait, options.Time);
-        _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, options.WaitGrace), options.Time);
+
+        // The first request may have to connect and log in, also on a client whose idle connection was closed.
+        var first = options.WaitGrace > Failover.DistantAttempt ? options.WaitGrace : Failover.DistantAttempt;
+        _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, first), options.Time);
     }
 
     /// <summary>The wait is over: no more retries, and one last look.</summary>
@@ -28,6 +34,21 @@ internal sealed class WaitLimit : IDisposable
     /// timeout limits, nor for a command, which cannot clean up in the background.
     /// </summary>
     public CancellationToken GivenUp => _givenUp.Token;
+
+    /// <summary>
+    /// The timeout of the next request; null for the client's. Each endpoint gets a share of it, so a frozen node does
+    /// not use up the wait.
+    /// </summary>
+    public TimeSpan? RequestTimeout
+    {
+        get
+        {
+            var left = _wait - _options.Time.GetElapsedTime(_beganAt);
+            var limit = _options.WaitGrace + (left > TimeSpan.Zero ? left : TimeSpan.Zero);
+            limit = limit > RequestTimeoutMin ? limit : RequestTimeoutMin;
+            return _wait > TimeSpan.Zero && limit < _options.Timeout ? limit : null;
+        }
+    }
 
     /// <summary>The next request gets its grace, so that a short wait acquires a free lock over a slow link.</summary>
     public void OnResponse() => _givenUp.CancelAfter(DelayOf(TimeSpan.Zero, _options.WaitGrace));
