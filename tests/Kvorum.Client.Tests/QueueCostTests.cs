@@ -105,6 +105,25 @@ public sealed class QueueCostTests : IDisposable
     }
 
     [Fact]
+    public async Task A_producer_whose_clock_lags_writes_twice_only_after_another_producer()
+    {
+        using var client = new KvorumClient(_client.Options with { Time = new LaggingClock() });
+        var (other, queue) = (Queue<int>("cost/lag"), new DistributedQueue<int>(client, "cost/lag"));
+        await other.EnqueueAsync(1);
+        using var trace = Trace();
+
+        Assert.Equal(2, (await MeasureAsync(() => queue.EnqueueAsync(2))).Calls);
+        Assert.Equal(1, (await MeasureAsync(() => queue.EnqueueAsync(3))).Calls);
+        await other.EnqueueAsync(4);
+        await queue.EnqueueAsync(5);
+
+        foreach (var expected in Enumerable.Range(1, 5))
+        {
+            Assert.Equal(expected, await other.DequeueAsync());
+        }
+    }
+
+    [Fact]
     public async Task Only_one_of_many_idle_consumers_receives_a_value_and_a_burst_reaches_all()
     {
         const int Consumers = 20;
@@ -224,6 +243,11 @@ public sealed class QueueCostTests : IDisposable
         var (calls, bytes) = (Volatile.Read(ref _calls), Interlocked.Read(ref _bytes));
         await work();
         return (Volatile.Read(ref _calls) - calls, Interlocked.Read(ref _bytes) - bytes);
+    }
+
+    private sealed class LaggingClock : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddHours(-1);
     }
 
     /// <summary>Real time, but a timer that is changed to the length of a backoff waits for the release.</summary>

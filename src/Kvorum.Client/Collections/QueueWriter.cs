@@ -18,6 +18,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
     private volatile bool _isReadDenied;
 
+    /// <summary>The stamp of a recent write, which is ahead of a clock that lags.</summary>
+    private long _lastStamp;
+
     /// <summary>
     /// Items leave in the order of their stamps. The clock only proposes one; the write checks that no item has a
     /// higher one, so the order does not depend on any clock.
@@ -28,9 +31,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         {
             try
             {
-                var now = QueueId.StampAt(client.Time.GetUtcNow());
-                var later = StampedFrom(now);
-                var append = new Transaction().If(Condition.Empty(later)).Then(PutsOf(QueueId.Draw(now), values))
+                var stamp = ProposeStamp();
+                var later = StampedFrom(stamp);
+                var append = new Transaction().If(Condition.Empty(later)).Then(PutsOf(Draw(stamp), values))
                     .Else(Step.List(later, Last));
                 var result = await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
 
@@ -151,6 +154,15 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     private static long? StampAfter(KeyValue last) =>
         QueueId.StampOf(last.Key.Span) is < QueueId.StampMax and var stamp ? stamp + 1 : null;
 
+    private long ProposeStamp() => Math.Min(
+        Math.Max(QueueId.StampAt(client.Time.GetUtcNow()), Volatile.Read(ref _lastStamp) + 1), QueueId.StampMax);
+
+    private string Draw(long stamp)
+    {
+        Volatile.Write(ref _lastStamp, stamp);
+        return QueueId.Draw(stamp);
+    }
+
     private KeyRange StampedFrom(long stamp) =>
         keys.Enqueued with { From = QueueKeys.Join(keys.Items, QueueId.First(stamp)) };
 
@@ -164,7 +176,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     private async Task<bool> TryAppendAsync(
         IReadOnlyList<Bytes> values, long? stamp, KeyValue? letter, CancellationToken cancel)
     {
-        var unique = stamp is { } known ? QueueId.Draw(known) : Guid.NewGuid().ToString("N");
+        var unique = stamp is { } known ? Draw(known) : Guid.NewGuid().ToString("N");
         var append = new Transaction().If(stamp is null ? [] : (Condition[])[Condition.Missing(KeyOf(unique, 0))])
             .Then(PutsOf(unique, values));
         if (letter is not null)
@@ -187,9 +199,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         try
         {
             // etcd sorts a whole range to find its last key, so leave out the earlier stamps.
-            var now = QueueId.StampAt(client.Time.GetUtcNow());
-            var page = await client.ListAsync(StampedFrom(now), Last, cancel).ConfigureAwait(false);
-            return page.Items is [var last] ? StampAfter(last) : now;
+            var stamp = ProposeStamp();
+            var page = await client.ListAsync(StampedFrom(stamp), Last, cancel).ConfigureAwait(false);
+            return page.Items is [var last] ? StampAfter(last) : stamp;
         }
         catch (KvorumRefusedException e) when (e.Reason == "PermissionDenied")
         {
