@@ -54,7 +54,7 @@ public sealed class ReleasedValueTests
             foreach (var (index, name) in Zones.Index())
             {
                 Enter(name, Culture(index));
-                Compare(samples, options: null);
+                Compare([.. samples, .. GetOnlyLeaves()], options: null);
             }
 
             Assert.All(Options, options => Compare(Campaign.IsLong ? samples : Leaves(), options));
@@ -113,13 +113,22 @@ public sealed class ReleasedValueTests
         Of(() => new ValueTests.Cached(), cached => $"{cached.Mascot}"),
         Of(() => new Job { Done = () => { } }, job => $"{job.Best}"),
         Of(() => new User { Name = "ada", Password = null }, login => $"{login.Name}"),
+        Of(() => new ValueOptionTests.Search(), one => $"{one.Best} {one.Kind}"),
+        Of(() => new ValueMarkTests.Timed { Timeout = TimeSpan.FromHours(1) }, one => $"{one.Timeout}"),
+        Of<ValueOptionTests.IAnimal>(() => new ValueOptionTests.Dog()),
         Of(Family, tree => tree.Children[0].Name),
-        Of(ValueMarkTests.Settable.Filled), Of(() => new ValueMarkTests.Constructed("x"), one => one.Bound),
-        Of(() => new ValueMarkTests.Guarded().With("x"), one => one.Secret),
+        Of(ValueMarkTests.Settable.Filled),
         Of(() => new Exposed { Names = Once() }, one => string.Join(',', one.Names)),
         Of(() => new Sketch(), sketch => $"{sketch.Shapes[0]}"), Of(() => new Survey(), one => $"{one.Range.Min}"),
         Of(() => new Journal().With(DateTimeOffset.UnixEpoch), journal => $"{journal.Entries.Count}"),
         Of(() => new Drawing(), one => $"{one.Shape}"), Of(() => new Album(), album => $"{album.Shapes[0]}"),
+    ];
+
+    /// <summary>The other options tell the serializer to omit their properties, or forbid populating them.</summary>
+    private static Sample[] GetOnlyLeaves() =>
+    [
+        Of(() => new ValueMarkTests.Constructed("x"), one => one.Bound),
+        Of(() => new ValueMarkTests.Guarded().With("x"), one => one.Secret),
     ];
 
     private static Tree Family()

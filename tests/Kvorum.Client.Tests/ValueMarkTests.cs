@@ -5,14 +5,13 @@ using System.Xml.Serialization;
 
 namespace Kvorum.Client.Tests;
 
-/// <summary>A member marked as not serialized is not stored, unless it is a property that a read restores.</summary>
+/// <summary>A field marked as not serialized is not stored. Properties are stored as in every release.</summary>
 public sealed partial class ValueMarkTests
 {
     [Fact]
-    public void Marked_fields_and_get_only_properties_are_not_stored()
+    public void Marked_fields_are_not_stored()
     {
-        var value = new Unread { Id = 1, Runtime = "x", Contract = "x", Xml = "x", Other = "x", Own = "x" };
-        value.Tokens.Add("x");
+        var value = new Unread { Id = 1, Runtime = "x", Contract = "x", Other = "x", Own = "x" };
 
         Assert.Equal("""{"id":1}""", new JsonValueSerializer<Unread>().Serialize(value).ToString());
         Assert.Equal("""{"Id":1}""", new JsonValueSerializer<Unread>(Marks.Default.Unread).Serialize(value).ToString());
@@ -28,13 +27,17 @@ public sealed partial class ValueMarkTests
     }
 
     [Fact]
+    public void A_field_that_only_XML_ignores_is_stored() =>
+        Assert.Equal(TimeSpan.FromHours(1), Copy(new Timed { Timeout = TimeSpan.FromHours(1) }).Timeout);
+
+    [Fact]
     public void A_member_of_a_set_keeps_its_identity()
     {
-        var value = new Unread { Id = 1, Tokens = { "x" } };
+        var value = new Computed { Id = 1, Tokens = { "x" } };
 
         Assert.Equal(
             JsonSerializer.Serialize(value, JsonSerializerOptions.Web),
-            new JsonValueSerializer<Unread>().Json.WriteMember(value, isStored: true).Bytes.ToString());
+            new JsonValueSerializer<Computed>().Json.WriteMember(value, isStored: true).Bytes.ToString());
     }
 
     private static T Copy<T>(T value)
@@ -48,9 +51,6 @@ public sealed partial class ValueMarkTests
         [IgnoreDataMember]
         public string? Contract;
 
-        [XmlIgnore]
-        public string? Xml;
-
         [JsonNet.JsonIgnore]
         public string? Other;
 
@@ -58,12 +58,23 @@ public sealed partial class ValueMarkTests
         public string? Own;
 
         public int Id { get; set; }
+    }
+
+    internal sealed class Timed
+    {
+        [XmlIgnore]
+        public TimeSpan Timeout;
+    }
+
+    internal sealed class Computed
+    {
+        public int Id { get; set; }
 
         [field: NonSerialized]
         public List<string> Tokens { get; } = [];
 
         [IgnoreDataMember]
-        public string Shown => $"{Runtime}";
+        public string Shown => $"{Id}";
 
         [XmlIgnore]
         public int Twice => Id * 2;

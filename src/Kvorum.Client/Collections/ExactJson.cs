@@ -42,13 +42,13 @@ internal sealed class ExactJson<T>
     public T? Read(ReadOnlySpan<byte> json) => Read(json, out _);
 
     /// <exception cref="ArgumentException">The value would come back changed.</exception>
-    public byte[] Write(T value) => Write(value, _valueWriter.Value, nameof(value)).Json;
+    public byte[] Write(T value) => Write(value, isMember: false, nameof(value)).Json;
 
     /// <param name="isStored">False for a lookup, which also accepts a member that cannot be stored.</param>
     /// <exception cref="ArgumentException">The member would come back changed.</exception>
     public MemberBytes WriteMember(T member, bool isStored)
     {
-        var (json, recording) = Write(member, _memberWriter.Value, isStored ? nameof(member) : null);
+        var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null);
 
         // An empty object says nothing about the member that was added.
         return json == recording.Plain
@@ -57,9 +57,15 @@ internal sealed class ExactJson<T>
     }
 
     /// <param name="parameter">What a refusal names; null to skip the check.</param>
-    private (byte[] Json, JsonRecording Recording) Write(T value, JsonTypeInfo<T> writer, string? parameter)
+    private (byte[] Json, JsonRecording Recording) Write(T value, bool isMember, string? parameter)
     {
+        var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
+        if (isMember)
+        {
+            recording.CompletePlain(value, _given);
+        }
+
         var copy = recording.Plain == recording.Whole ? null : JsonContracts.Try(
             () => Read(recording.Plain) is { } read ? JsonRecording.Of(read, writer, isCopy: true) : null);
         var json = copy is not null && recording.HasFieldsOf(copy) ? recording.Plain : recording.Whole;

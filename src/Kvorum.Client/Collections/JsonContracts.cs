@@ -68,7 +68,7 @@ internal static class JsonContracts
             {
                 type.Properties.Remove(field);
             }
-            else if (field.Set is { } set && JsonMembers.IsLeftOut(type, field, isAdded: true))
+            else if (field.Set is { } set && JsonMembers.IsMarked(type, field))
             {
                 // Release 0.4 stored it. The default, as in a set's member, must not replace the initial value.
                 var none = JsonMembers.DefaultOf(field.PropertyType);

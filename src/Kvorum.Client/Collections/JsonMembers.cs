@@ -26,10 +26,9 @@ internal static class JsonMembers
     public static bool IsReadOnly(JsonPropertyInfo member) => member.Set is null
         && (member.PropertyType == typeof(string) || !member.PropertyType.IsAssignableTo(typeof(IEnumerable)));
 
-    /// <summary>Whether it is marked as not serialized, and is no property that earlier releases read back.</summary>
-    public static bool IsLeftOut(JsonTypeInfo type, JsonPropertyInfo member, bool isAdded) =>
-        DeclarationOf(type, member) is { } declared
-        && (isAdded ? IsMarked(declared) : !IsRead(type, member, declared.Name) && IsMarked(type.Type, declared.Name));
+    /// <summary>Whether it is marked as not serialized.</summary>
+    public static bool IsMarked(JsonTypeInfo type, JsonPropertyInfo member) =>
+        DeclarationOf(type, member) is { } declared && IsMarked(declared);
 
     public static JsonRisk RiskOf(JsonTypeInfo type, JsonPropertyInfo member, bool isAdded) =>
         member.Set is null && !isAdded && !HoldsState(type, member) ? JsonRisk.Computed
@@ -56,14 +55,6 @@ internal static class JsonMembers
         ? RuntimeHelpers.GetUninitializedObject(type)
         : null;
 
-    /// <summary>Whether a read may set it, fill it, or pass it to a constructor.</summary>
-    private static bool IsRead(JsonTypeInfo type, JsonPropertyInfo member, string name) =>
-        member.Set is not null || member.IsExtensionData
-        || (member.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling
-            ?? type.Options.PreferredObjectCreationHandling) is JsonObjectCreationHandling.Populate
-        || (type.CreateObject is null && DeclaredBy(type.Type).OfType<ConstructorInfo>()
-            .SelectMany(one => one.GetParameters()).Any(parameter => AreRelated(parameter.Name, name)));
-
     /// <summary>
     /// A get-only property may show a field of its name, a private object of its type, or a private number of a type
     /// in which JSON sets nothing. An interface's fields are unknown, and under native AOT so are some others.
@@ -89,11 +80,13 @@ internal static class JsonMembers
     private static bool IsMarked(Type type, string name) =>
         DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
 
-    /// <summary>By name, which also finds the attribute of Json.NET.</summary>
+    /// <summary>
+    /// By name, which also finds the attribute of Json.NET. Not [XmlIgnore]: it often marks data that XML cannot hold.
+    /// </summary>
     private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
         mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always
         : mark is NonSerializedAttribute || mark.GetType().Name
-            is "IgnoreDataMemberAttribute" or "XmlIgnoreAttribute" or "JsonIgnoreAttribute");
+            is "IgnoreDataMemberAttribute" or "JsonIgnoreAttribute");
 
     /// <summary>A property's field is <c>_name</c>, <c>m_name</c> or <c>&lt;Name&gt;…</c>.</summary>
     private static bool AreRelated(string? one, string other) =>

@@ -20,29 +20,46 @@ internal sealed partial class JsonRecording
     private Utf8JsonWriter? _output;
     private byte[]? _field;
     private int _fieldDepth;
+    private int _fieldCount;
     private int _backReferences;
 
     /// <summary>The JSON as the caller's contract writes it. Without fields, it is the same array.</summary>
     public byte[] Plain { get; private set; } = [];
 
+    /// <summary>A converter wrote fields to a buffer of its own, so their offsets are unknown.</summary>
+    private bool HasUncutFields => _fields.Count < _fieldCount;
+
+    /// <summary>Serializes the value again, without fields, if they could not be cut out.</summary>
+    public void CompletePlain<T>(T value, JsonTypeInfo<T> given)
+    {
+        if (HasUncutFields && JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given)) is { } plain)
+        {
+            Plain = plain.AsSpan().SequenceEqual(Whole) ? Whole : plain;
+        }
+    }
+
     /// <summary>Whether the copy's fields are the same. One that was left out here may be null there.</summary>
     public bool HasFieldsOf(JsonRecording copy)
     {
-        return _fields.Where(Counts).SequenceEqual(copy._fields.Where(Counts));
+        return HasUncutFields
+            ? Whole.AsSpan().SequenceEqual(copy.Whole)
+            : _fields.Where(Counts).SequenceEqual(copy._fields.Where(Counts));
 
         bool Counts((string Name, string Json) field) =>
             field.Json is not "null" || Risks.GetValueOrDefault(field.Name) is not JsonRisk.Computed;
     }
 
-    private static void Guard(JsonTypeInfo type, JsonPropertyInfo field)
+    private static void Guard(JsonTypeInfo type, JsonPropertyInfo field, JsonSerializerOptions given)
     {
         var (options, own, none) = (type.Options, field.ShouldSerialize, JsonMembers.DefaultOf(field.PropertyType));
         var hasConverter = field.CustomConverter is not null
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
 
         // These settings apply only while the serializer writes the field as a part of its owner.
+        // So does the numbering of references, which concerns only objects and collections.
         var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
-            && type.NumberHandling is null && options.ReferenceHandler is null;
+            && type.NumberHandling is null
+            && (options.ReferenceHandler is null || IgnoresCycles(options) || IsScalar(field.PropertyType, given));
         if (isApart)
         {
             field.CustomConverter = new WritingConverter<object>((writer, _) => _current?.Insert(writer));
@@ -59,6 +76,12 @@ internal sealed partial class JsonRecording
                 || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
     }
 
+    private static bool IgnoresCycles(JsonSerializerOptions options) =>
+        options.ReferenceHandler == ReferenceHandler.IgnoreCycles;
+
+    private static bool IsScalar(Type type, JsonSerializerOptions options) =>
+        type != typeof(object) && options.GetTypeInfo(type).Kind is JsonTypeInfoKind.None;
+
     private static bool IsBehaviour(object value) => JsonMembers.IsBehaviour(value.GetType())
         || (value is ICollection { Count: > 0 } && value.GetType() is var type
             && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
@@ -69,6 +92,7 @@ internal sealed partial class JsonRecording
         if (isWritten && _fieldDepth is 0 && _output is not null)
         {
             _starts[_output.BytesCommitted + _output.BytesPending] = name;
+            _fieldCount++;
         }
 
         return isWritten;
@@ -148,6 +172,11 @@ internal sealed partial class JsonRecording
     }
 
     private bool IsOpen(object? value) => _open.Exists(open => ReferenceEquals(open.Value, value));
+
+    /// <summary>The serializer cannot see a cycle through a field that is written by itself.</summary>
+    private bool IsIgnoredCycle(JsonPropertyInfo member, object? value) => IgnoresCycles(member.Options)
+        && member.CustomConverter is null or WritingConverter<object> && value is not null
+        && !IsScalar(member.PropertyType, member.Options) && IsBackReference(value);
 
     private bool IsBackReference(object value) => IsOpen(value) && ++_backReferences > 0;
 

@@ -74,10 +74,10 @@ internal sealed partial class JsonRecording(bool isCopy)
         {
             var isAdded = added.Contains(member);
             var (get, risk) = (member.Get, JsonMembers.RiskOf(type, member, isAdded));
-            if (JsonMembers.IsLeftOut(type, member, isAdded))
+            if (isAdded && JsonMembers.IsMarked(type, member))
             {
-                // The identity of a set's member has such a property, and since 0.4 the name of such a field.
-                get = !isMember ? null : isAdded ? _ => JsonMembers.DefaultOf(member.PropertyType) : get;
+                // Since 0.4, the identity of a set's member has the name of such a field.
+                get = isMember ? _ => JsonMembers.DefaultOf(member.PropertyType) : null;
                 risk = JsonRisk.Computed;
             }
 
@@ -86,7 +86,7 @@ internal sealed partial class JsonRecording(bool isCopy)
                 : owner => _current is { } now ? now.Get(member, risk, get, owner) : get(owner);
             if (isAdded)
             {
-                Guard(type, member);
+                Guard(type, member, given);
             }
         }
 
@@ -142,6 +142,7 @@ internal sealed partial class JsonRecording(bool isCopy)
         _memberValue = isCopy && risk is JsonRisk.Computed
             ? JsonContracts.Try(() => get(owner)) ?? JsonMembers.DefaultOf(member.PropertyType)
             : get(owner);
+        _memberValue = IsIgnoredCycle(member, _memberValue) ? null : _memberValue;
 
         // A default that is not written comes back as the initial value.
         var isUnwritten = risk is JsonRisk.None

@@ -6,9 +6,9 @@ namespace Kvorum.Client;
 
 /// <summary>Serializes values as JSON with System.Text.Json.</summary>
 /// <remarks>
-/// A value consists of its public properties and fields, except those marked <c>[JsonIgnore]</c> and the fields and
-/// get-only properties marked <c>[NonSerialized]</c>, <c>[IgnoreDataMember]</c> or <c>[XmlIgnore]</c>. It is serialized
-/// once and read back, and refused if that shows a loss.
+/// A value consists of its public properties and fields, except those marked <c>[JsonIgnore]</c> and the fields
+/// marked <c>[NonSerialized]</c> or <c>[IgnoreDataMember]</c>. It is serialized once and read back, and refused if that
+/// shows a loss.
 /// </remarks>
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull

@@ -1,0 +1,98 @@
+using System.Runtime.Serialization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>Values under a caller's reference handler or converter.</summary>
+public sealed class ValueOptionTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_field_that_JSON_cannot_write_is_left_out_under_a_reference_handler(bool preserves)
+    {
+        var options = new JsonSerializerOptions
+        {
+            ReferenceHandler = preserves ? ReferenceHandler.Preserve : ReferenceHandler.IgnoreCycles,
+        };
+        var (serializer, value) = (new JsonValueSerializer<Search>(options), new Search { Id = 1 });
+
+        Assert.Equal(JsonSerializer.Serialize(value, options), serializer.Serialize(value).ToString());
+        Assert.Equal(serializer.Serialize(value), serializer.Json.WriteMember(value, isStored: false).Bytes);
+        Assert.Throws<ArgumentException>(() => serializer.Serialize(new() { Best = double.NaN }));
+    }
+
+    [Fact]
+    public void An_ignored_cycle_through_a_field_is_written_as_null()
+    {
+        var options = new JsonSerializerOptions { ReferenceHandler = ReferenceHandler.IgnoreCycles };
+        var root = new Node();
+        root.Children.Add(new() { Owner = root, Parent = root });
+
+        Assert.Equal(
+            JsonSerializer.Serialize(root, WithFields()),
+            new JsonValueSerializer<Node>(options).Serialize(root).ToString());
+
+        JsonSerializerOptions WithFields() => new(options) { IncludeFields = true };
+    }
+
+    [Fact]
+    public void A_converter_reads_a_marked_get_only_property()
+    {
+        var serializer = new JsonValueSerializer<IAnimal>();
+
+        Assert.Equal(3, Assert.IsType<Dog>(serializer.Deserialize(serializer.Serialize(new Dog { Age = 3 }))).Age);
+    }
+
+    [Fact]
+    public void A_member_keeps_its_former_identity_if_a_converter_writes_to_another_buffer()
+    {
+        var json = new JsonValueSerializer<IAnimal>().Json;
+        var former = JsonSerializer.Serialize<IAnimal>(new Dog(), JsonSerializerOptions.Web);
+
+        var member = json.WriteMember(new Dog { Age = 3 }, isStored: true);
+
+        Assert.Equal("""{"kind":"dog","age":3}""", member.Bytes.ToString());
+        Assert.Equal(former, ((Bytes)(member.Former ?? [])).ToString());
+        Assert.Equal(former, json.WriteMember(new Dog(), isStored: true).Bytes.ToString());
+    }
+
+    [JsonConverter(typeof(AnimalConverter))]
+    internal interface IAnimal;
+
+    internal sealed class Dog : IAnimal
+    {
+        public int Age;
+
+        [IgnoreDataMember]
+        public string Kind { get; } = "dog";
+    }
+
+    internal sealed class AnimalConverter : JsonConverter<IAnimal>
+    {
+        public override IAnimal? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            JsonElement.ParseValue(ref reader) is var json && json.GetProperty("kind").ValueEquals("dog")
+                ? json.Deserialize<Dog>(options)
+                : null;
+
+        public override void Write(Utf8JsonWriter writer, IAnimal value, JsonSerializerOptions options) =>
+            JsonSerializer.SerializeToElement(value, value.GetType(), options).WriteTo(writer);
+    }
+
+    internal sealed class Search
+    {
+        public double Best = double.PositiveInfinity;
+        public Type Kind = typeof(int);
+
+        public int Id { get; set; }
+    }
+
+    internal sealed class Node
+    {
+        public List<Node> Children = [];
+        public Node? Parent;
+
+        public Node? Owner { get; set; }
+    }
+}
