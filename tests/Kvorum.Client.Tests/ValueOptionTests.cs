@@ -7,15 +7,17 @@ namespace Kvorum.Client.Tests;
 /// <summary>Values under a caller's reference handler or converter.</summary>
 public sealed class ValueOptionTests
 {
+    private static readonly JsonSerializerOptions Preserving = new() { ReferenceHandler = ReferenceHandler.Preserve };
+
+    private static readonly JsonSerializerOptions IgnoringCycles =
+        new() { ReferenceHandler = ReferenceHandler.IgnoreCycles };
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void A_field_that_JSON_cannot_write_is_left_out_under_a_reference_handler(bool preserves)
     {
-        var options = new JsonSerializerOptions
-        {
-            ReferenceHandler = preserves ? ReferenceHandler.Preserve : ReferenceHandler.IgnoreCycles,
-        };
+        var options = preserves ? Preserving : IgnoringCycles;
         var (serializer, value) = (new JsonValueSerializer<Search>(options), new Search { Id = 1 });
 
         Assert.Equal(JsonSerializer.Serialize(value, options), serializer.Serialize(value).ToString());
