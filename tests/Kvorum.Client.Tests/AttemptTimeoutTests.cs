@@ -25,6 +25,16 @@ public sealed class AttemptTimeoutTests
             _time.Advance(TimeSpan.FromMilliseconds(100));
         }));
 
+    [Fact]
+    public void An_upload_waits_for_a_response_that_is_behind_other_data() =>
+        Assert.Equal(1_600, SilenceMs(endpoints: 3, timeoutMs: 5_000, (attempt, endpoint) =>
+        {
+            attempt.OnSending(1_400_000);
+            _time.Advance(TimeSpan.FromMilliseconds(2_400));
+            endpoint.OnLargeData();
+            _time.Advance(TimeSpan.FromMilliseconds(100));
+        }));
+
     [Theory]
     [InlineData(3, 2_000, 500_000, 1_000)]
     [InlineData(3, 5_000, 1_400_000, 2_500)]

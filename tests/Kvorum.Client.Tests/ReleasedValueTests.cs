@@ -22,11 +22,7 @@ public sealed class ReleasedValueTests
     private static readonly JsonSerializerOptions[] Options =
     [
         new(JsonSerializerOptions.Web) { WriteIndented = true, IgnoreReadOnlyProperties = true },
-        new(JsonSerializerOptions.Web)
-        {
-            DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-            ReferenceHandler = ReferenceHandler.IgnoreCycles,
-        },
+        new(JsonSerializerOptions.Web) { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull },
     ];
 
     public static TheoryData<string> Releases => [.. ReleasedBuild.Live.Except(["0.1", "0.2"])];

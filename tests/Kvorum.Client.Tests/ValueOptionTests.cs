@@ -40,6 +40,17 @@ public sealed class ValueOptionTests
     }
 
     [Fact]
+    public void A_field_whose_object_lists_its_owner_is_stored_when_cycles_are_ignored()
+    {
+        var (serializer, child) = (new JsonValueSerializer<Node>(IgnoringCycles), new Node { Parent = new() });
+        child.Parent.Children.Add(child);
+
+        var parent = serializer.Deserialize(serializer.Serialize(child)).Parent;
+
+        Assert.Null(Assert.Single(Assert.IsType<Node>(parent).Children));
+    }
+
+    [Fact]
     public void A_converter_reads_a_marked_get_only_property()
     {
         var serializer = new JsonValueSerializer<IAnimal>();

@@ -15,6 +15,7 @@ internal sealed class AttemptTimeout : IDisposable
     private readonly CancellationTokenSource _source = new();
     private readonly ITimer _timer;
     private volatile bool _isReceiving;
+    private volatile bool _hasUploaded;
 
     /// <param name="limit">The attempt's share of the call's time.</param>
     /// <param name="clock">Null for a limit that nothing postpones.</param>
@@ -38,6 +39,7 @@ internal sealed class AttemptTimeout : IDisposable
     /// <summary>A write to a buffer does not show that the endpoint is alive, so others keep half the time.</summary>
     public void OnSending(int bytesSent)
     {
+        _hasUploaded = true;
         var buffered = TimeSpan.FromSeconds(Math.Min(bytesSent, BufferedBytesMax) / SlowBytesPerSecond);
         var half = (_clock?.Left ?? TimeSpan.Zero) / 2;
         Postpone(TimeSpan.FromTicks(Math.Clamp(half.Ticks, _limit.Ticks, (_limit + buffered).Ticks)));
@@ -69,7 +71,8 @@ internal sealed class AttemptTimeout : IDisposable
     private void OnDue()
     {
         // Responses on one connection do not take fair turns, so one that has begun may wait for the others.
-        if (_isReceiving && _endpoint.IsReceiving && _clock?.Left > TimeSpan.Zero)
+        // That of a large write may be behind the write's own watch event.
+        if ((_isReceiving || _hasUploaded) && _endpoint.IsReceiving && _clock?.Left > TimeSpan.Zero)
         {
             Postpone(_limit);
             return;

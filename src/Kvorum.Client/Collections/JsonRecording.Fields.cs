@@ -56,10 +56,10 @@ internal sealed partial class JsonRecording
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
 
         // These settings apply only while the serializer writes the field as a part of its owner.
-        // So does the numbering of references, which concerns only objects and collections.
+        // So does the tracking of references, which concerns only objects and collections.
         var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
             && type.NumberHandling is null
-            && (options.ReferenceHandler is null || IgnoresCycles(options) || IsScalar(field.PropertyType, given));
+            && (options.ReferenceHandler is null || IsScalar(field.PropertyType, given));
         if (isApart)
         {
             field.CustomConverter = new WritingConverter<object>((writer, _) => _current?.Insert(writer));
@@ -75,9 +75,6 @@ internal sealed partial class JsonRecording
             && (options.DefaultIgnoreCondition is JsonIgnoreCondition.Never
                 || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
     }
-
-    private static bool IgnoresCycles(JsonSerializerOptions options) =>
-        options.ReferenceHandler == ReferenceHandler.IgnoreCycles;
 
     private static bool IsScalar(Type type, JsonSerializerOptions options) =>
         type != typeof(object) && options.GetTypeInfo(type).Kind is JsonTypeInfoKind.None;
@@ -149,7 +146,7 @@ internal sealed partial class JsonRecording
 
     private byte[] CutFields()
     {
-        var plain = new List<byte>(Whole.Length);
+        var (plain, starts) = (new List<byte>(Whole.Length), new Queue<long>(_starts.Keys.Order()));
         var json = new Utf8JsonReader(
             Whole, new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip });
         for (var start = 0; json.Read(); start = (int)json.BytesConsumed)
@@ -160,6 +157,11 @@ internal sealed partial class JsonRecording
             {
                 json.Skip();
                 _fields.Add((name, Encoding.UTF8.GetString(Whole, end, (int)json.BytesConsumed - end).Trim()));
+                while (starts.TryPeek(out var next) && next < json.BytesConsumed)
+                {
+                    _fieldCount -= starts.Dequeue() > start ? 1 : 0; // A nested field is cut with this one.
+                }
+
                 continue;
             }
 
@@ -172,11 +174,6 @@ internal sealed partial class JsonRecording
     }
 
     private bool IsOpen(object? value) => _open.Exists(open => ReferenceEquals(open.Value, value));
-
-    /// <summary>The serializer cannot see a cycle through a field that is written by itself.</summary>
-    private bool IsIgnoredCycle(JsonPropertyInfo member, object? value) => IgnoresCycles(member.Options)
-        && member.CustomConverter is null or WritingConverter<object> && value is not null
-        && !IsScalar(member.PropertyType, member.Options) && IsBackReference(value);
 
     private bool IsBackReference(object value) => IsOpen(value) && ++_backReferences > 0;
 

@@ -142,7 +142,6 @@ internal sealed partial class JsonRecording(bool isCopy)
         _memberValue = isCopy && risk is JsonRisk.Computed
             ? JsonContracts.Try(() => get(owner)) ?? JsonMembers.DefaultOf(member.PropertyType)
             : get(owner);
-        _memberValue = IsIgnoredCycle(member, _memberValue) ? null : _memberValue;
 
         // A default that is not written comes back as the initial value.
         var isUnwritten = risk is JsonRisk.None

@@ -73,7 +73,7 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
         }
 
         var bytes = RangeEncoding.SizeOfOnly(header, row);
-        if (!call.Memory.TryBufferResponse(bytes))
+        if (!call.Memory.TryBufferResponse(GrpcFraming.HeaderBytes + bytes))
         {
             return false;
         }

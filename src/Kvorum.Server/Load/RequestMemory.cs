@@ -136,6 +136,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     }
 
     /// <summary>Reserves for a response that stays in the web server's buffers after its request has ended.</summary>
+    /// <param name="bytes">With its framing.</param>
     /// <returns>False if the request must wait until its response has been read.</returns>
     public bool TryBufferResponse(int bytes) => bytes <= MemoryCosts.IncludedBytes
         || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasRoom is true && Response.TryGrow(bytes));

@@ -16,7 +16,7 @@ public sealed class SizeScaleTests
         "AuthRecord.ContentBytesMax", "BlockSums.TableBytesMax", "DashboardLimits.ReaderBytes", "IdentityFile.BytesMax",
         "MembershipCodec.BytesMax", "MemoryCosts.RenewalBytes", "PrefixQuota.PrefixBytesMax",
         "SnapshotFormat.FrameBytes", "SnapshotFormat.HeaderBytesMax",
-        "SnapshotFormat.NoteBytesMax", "SnapshotRange.FrameBytes",
+        "SnapshotFormat.NoteBytesMax", "SnapshotRange.FrameBytes", "TlsRecords.ContentBytesMax",
     ];
 
     [Fact]
