@@ -347,7 +347,7 @@ public sealed class FileTransferTests : IDisposable
     {
         using TestMachine sender = With("new", Open(1)), receiver = With("old", Open(2));
         Receive(receiver, Send(sender));
-        var read = new TaskCompletionSource<string>();
+        var read = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         var reader = new Thread(() =>
         {
             using var view = receiver.Engine.OpenView();
