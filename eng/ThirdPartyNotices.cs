@@ -35,24 +35,15 @@ public sealed class ThirdPartyNotices : Microsoft.Build.Utilities.Task
         {
             var fields = XDocument.Load(manifest).Root.Elements().First().Elements().ToLookup(e => e.Name.LocalName);
             var (id, licence) = (fields["id"].Single().Value, fields["license"].SingleOrDefault());
-            var name = $"{id} {fields["version"].Single().Value}";
-            var rows = parts[id].ToList();
-            if ((string?)licence?.Attribute("type") == "expression")
+            if ((string?)licence?.Attribute("type") != "expression")
             {
-                AddPart(name, licence.Value, fields["copyright"].Concat(fields["authors"]).First().Value);
-            }
-            else if (rows.Find(cells => cells[1] == id) is { } own)
-            {
-                AddPart(name, own[2], own[3]);
-                rows.Remove(own);
-            }
-            else
-            {
-                Log.LogError($"The package {id} names no licence. Check it, and add it to eng/notices/parts.txt.");
+                Log.LogError($"The package {id} names no licence. Check it, and extend eng/ThirdPartyNotices.cs.");
                 continue;
             }
 
-            rows.ForEach(cells => AddPart($"{cells[1]} (in {id})", cells[2], cells[3]));
+            var holder = fields["copyright"].Concat(fields["authors"]).First().Value;
+            AddPart($"{id} {fields["version"].Single().Value}", licence.Value, holder);
+            parts[id].ToList().ForEach(cells => AddPart($"{cells[1]} (in {id})", cells[2], cells[3]));
             foreach (var file in new FileInfo(manifest).Directory.GetFiles().Where(f => NoticeFile.IsMatch(f.Name)))
             {
                 _titleByContent[File.ReadAllText(file.FullName)] = $"{file.Name} of {id}";

@@ -12,7 +12,7 @@ public sealed partial class RocksEngine
     /// <summary>So many work list entries that hold their sizes cost about as much as reading one row.</summary>
     private const int EntriesPerRead = 8;
 
-    private int _clusterVersion;
+    private bool _mayStoreSizes;
 
     /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
     private volatile bool _isCounted;
@@ -26,8 +26,17 @@ public sealed partial class RocksEngine
 
     private long _bytesGoal = long.MaxValue;
 
+    /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
+    private bool? _isLastLevelFast;
+
     /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
     private long _droppedBytes = long.MaxValue / 2;
+
+    /// <summary>What a byte takes in the files, at most 1: the average of live rows, history and waste.</summary>
+    private double _compression = 1;
+
+    /// <summary>The size of the files when that was measured.</summary>
+    private long _fileBytes;
 
     public long DataBytes => BytesUsed is var used && _isCounted ? Compressed(_sizes.Total) : used;
 
@@ -37,16 +46,14 @@ public sealed partial class RocksEngine
 
     internal long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
 
-    private bool MayStoreSizes => _clusterVersion >= ClusterVersion.Unattended;
-
-    public void UseClusterVersion(int version) => _clusterVersion = version;
+    public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
     public void LimitWaste(long bytesUsed) => Volatile.Write(ref _bytesGoal, bytesUsed);
 
     public long FindCompaction(long bytes)
     {
         var revision = 0L;
-        bytes = (long)(bytes / _compression.RatioOf(_sizes));
+        bytes = (long)(bytes / Volatile.Read(ref _compression));
         using var cursor = _database.Iterate(_workStart, Keys.Plain(_generation, Table.Superseded + 1, []));
         var isAtKey = cursor.Seek(_workStart);
         for (var entries = 0; isAtKey && entries < CountedRowsMax * EntriesPerRead && bytes > 0;)
@@ -71,7 +78,18 @@ public sealed partial class RocksEngine
         }
     }
 
-    private long Compressed(long bytes) => (long)(bytes * _compression.RatioOf(_sizes));
+    private long Compressed(long bytes) => (long)(bytes * Volatile.Read(ref _compression));
+
+    private void MeasureCompression(long fileBytes)
+    {
+        if (!_isCompressed || Interlocked.Exchange(ref _fileBytes, fileBytes) == fileBytes)
+        {
+            return;
+        }
+
+        var raw = _database.SumOfTables("raw key size", "raw value size");
+        Volatile.Write(ref _compression, fileBytes > 0 && fileBytes < raw ? (double)fileBytes / raw : 1);
+    }
 
     private void StoreSizes(Batch batch)
     {
@@ -83,9 +101,9 @@ public sealed partial class RocksEngine
 
     private void PublishSizes(bool isLoaded)
     {
-        _sizes = isLoaded ? _stagedSizes : _sizes.Plus(_stagedSizes.Live, _stagedSizes.History, _stagedSizes.Saved);
+        _sizes = isLoaded ? _stagedSizes : _sizes.Plus(_stagedSizes.Live, _stagedSizes.History);
         _stagedSizes = default;
-        _isCounted |= isLoaded && MayStoreSizes;
+        _isCounted |= isLoaded && _mayStoreSizes;
         StoreSizes(_staging.Batch);
     }
 
@@ -93,7 +111,7 @@ public sealed partial class RocksEngine
     /// <returns>Whether more are left.</returns>
     private bool CountSlice()
     {
-        if (_isCounted || !MayStoreSizes)
+        if (_isCounted || !_mayStoreSizes)
         {
             return false;
         }
@@ -166,5 +184,24 @@ public sealed partial class RocksEngine
         // A merge that fills the disk stops the node. Without a count, the size of its output is unknown.
         return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
             >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
+    }
+
+    /// <summary>
+    /// New files of the last level use LZ4 while the uncompressed data is below a quarter of its limit. Beyond that
+    /// they use Zstandard until a restart, so that a store of this size does not switch back and forth.
+    /// </summary>
+    private void ChooseCompression()
+    {
+        var limit = Volatile.Read(ref _bytesGoal); // Its largest value means that the disk was not measured yet.
+        var hasRoom = limit < long.MaxValue && _sizes.Total < limit / 4;
+        var isDue = hasRoom ? _isLastLevelFast is null : _isLastLevelFast is true;
+
+        // RocksDB saves its options, and a write that fails stops the node. A disk that fills up needs Zstandard most.
+        var freeBytesMin = hasRoom ? _buffersBytesMax : 1 << 20;
+        if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
+        {
+            _database.CompressLastLevel(isZstandard: !hasRoom);
+            _isLastLevelFast = hasRoom;
+        }
     }
 }

@@ -85,7 +85,7 @@ public sealed partial class RocksEngine
             var bytes = _isCounted || _count is not null
                 ? WorkEntry.Bytes(_database, cursor, _database.NewestReads)
                 : 1;
-            (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes, -WorkEntry.SavedBytes(cursor)), _droppedBytes + bytes);
+            (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes), _droppedBytes + bytes);
             dropped += WorkEntry.Drop(_database, cursor, _batch);
         }
 

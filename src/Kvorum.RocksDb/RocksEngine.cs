@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using Kvorum.Kv;
 using Kvorum.Raft;
@@ -26,7 +27,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly SpaceReclaimer _reclaimer;
     private readonly IDisposable? _trimming;
     private readonly long _reclaimAboveBytes;
-    private readonly Compression _compression;
+    private readonly bool _isCompressed;
 
     /// <summary>What goes around the staging: a snapshot's work list, and what compaction drops.</summary>
     private readonly Batch _batch = new();
@@ -62,7 +63,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         _path = path;
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
-        (_database, _compression) = (database, new Compression(database, path, options));
+        (_database, _isCompressed) = (database, options.IsCompressed);
         _staging = new Staging(database);
         _loaders = [.. Enumerable.Range(0, 3).Select(i => new TableLoader(database, Path.Combine(path, $"{i}.load")))];
         (_reclaimer, _reclaimAboveBytes) = (new SpaceReclaimer(database), options.ReclaimAboveBytes);
@@ -111,7 +112,7 @@ public sealed partial class RocksEngine : IDeltaEngine
                 var fileBytes = _database.Property("rocksdb.live-sst-files-size");
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
                 _bytesUsed = fileBytes + _bufferedBytes;
-                _compression.Measure(fileBytes);
+                MeasureCompression(fileBytes);
                 _database.ReportBackgroundError(); // A node asks for the size regularly, also while it is idle.
                 newest.LetGo();
                 Volatile.Write(ref _measuredAt, now);
@@ -249,10 +250,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             DropOtherGenerations();
         }
 
-        if (_isCounted)
-        {
-            _compression.ChooseForLastLevel(_sizes.Total, Volatile.Read(ref _bytesGoal));
-        }
+        ChooseCompression();
     }
 
     /// <summary>
@@ -344,20 +342,18 @@ public sealed partial class RocksEngine : IDeltaEngine
     private ReadOnlySpan<byte> WriteRow(
         ref byte[] buffer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isLoaded)
     {
-        if (!MayStoreSizes || value.Length <= Rows.InlineBytesMax)
+        if (!_mayStoreSizes || value.Length <= Rows.InlineBytesMax)
         {
             return Rows.Write(ref buffer, header, value);
         }
 
-        var mayCompress = !isLoaded && _clusterVersion >= ClusterVersion.CompressedValues;
-        var stored = mayCompress ? _compression.Compress(value, _sizes.Total) : value;
-        Store(isLoaded, Keys.Value(_generation, key, header.Mod), stored, isRead: true);
-        return Rows.WriteSeparate(ref buffer, header, value.Length, savedBytes: value.Length - stored.Length);
+        Store(isLoaded, Keys.Value(_generation, key, header.Mod), value, isRead: true);
+        return Rows.WriteSeparate(ref buffer, header, value.Length);
     }
 
     private void PutNewest(byte[] place, ReadOnlySpan<byte> row, bool isNew)
     {
-        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(place.Length - Keys.PrefixBytes, row), 0, Rows.SavedBytes(row));
+        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(place.Length - Keys.PrefixBytes, row), 0);
         _staging.Put(place, row, isNew);
     }
 
@@ -385,7 +381,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _index.Add(_staging.Batch, key, revision, isDelete);
         if (before is not null)
         {
-            _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0, -Rows.SavedBytes(before));
+            _stagedSizes = _stagedSizes.Plus(-DataSizes.Of(key.Length, before), 0);
             AddHistory(isLoaded: false, key, before, revision, isExtended);
         }
 
@@ -404,7 +400,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         {
             var isChain = Rows.IsDelta(stored);
             byte[] places = isChain ? [.. Keys.History(_generation, key, Rows.ChainStart(stored)), .. place] : place;
-            AddWork(isLoaded, since, isChain ? Obsolete.Chain : Obsolete.Row, places, key.Length, stored);
+            AddWork(isLoaded, since, isChain ? Obsolete.Chain : Obsolete.Row, places, DataSizes.Of(key.Length, stored));
         }
     }
 
@@ -416,18 +412,17 @@ public sealed partial class RocksEngine : IDeltaEngine
         Store(isLoaded, place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
         _caches.MarkersOf(Table.History).OnCreated(place, revision.Main);
         var since = new Revision(revision.Main + 1, revision.Sub);
-        AddWork(isLoaded, since, Obsolete.Tombstone, place, key.Length, row);
+        AddWork(isLoaded, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
     }
 
     /// <summary>Adds an entry to compaction's work list. With the size in it, dropping a row needs no read.</summary>
-    private void AddWork(
-        bool isLoaded, Revision since, Obsolete kind, byte[] places, int keyLength, ReadOnlySpan<byte> row)
+    private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] places, long bytes)
     {
-        var (bytes, savedBytes) = (DataSizes.Of(keyLength, row), Rows.SavedBytes(row));
-        _stagedSizes = _stagedSizes.Plus(0, bytes, savedBytes);
-        if (MayStoreSizes || savedBytes > 0) // After a restart, the version is unknown until the first publish.
+        _stagedSizes = _stagedSizes.Plus(0, bytes);
+        if (_mayStoreSizes)
         {
-            (kind, places) = WorkEntry.WithSizes(kind, places, bytes, savedBytes);
+            (places, kind) = ([.. places, 0, 0, 0, 0], kind | Obsolete.Sized);
+            BinaryPrimitives.WriteUInt32LittleEndian(places.AsSpan(^sizeof(uint)), (uint)bytes);
         }
 
         var entry = Keys.Superseded(_generation, since, kind);

@@ -8,7 +8,7 @@ namespace Kvorum.RocksDb;
 internal sealed class RowReader(
     uint generation, Func<byte[], byte[], IForwardCursor> openCursor, RowReader.TryCopy copy)
 {
-    /// <summary>Reads a <see cref="StoredValue"/>. False unless it exists and fills the destination.</summary>
+    /// <summary>False unless the stored key has exactly as many bytes as the destination.</summary>
     public delegate bool TryCopy(byte[] stored, Span<byte> destination);
 
     public uint Generation => generation;
@@ -16,7 +16,7 @@ internal sealed class RowReader(
     /// <summary>A reader for rows in stored order.</summary>
     public RowReader InOrder(ValueCursor values) =>
         new(generation, openCursor, (stored, destination) => values.MoveTo(stored) is { } cursor
-            ? StoredValue.TryCopy(cursor.Value, destination)
+            ? cursor.Value.Length == destination.Length && cursor.Value.TryCopyTo(destination)
             : copy(stored, destination));
 
     public Row Read(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isTombstone = false)
@@ -40,7 +40,7 @@ internal sealed class RowReader(
     {
         if (!copy(stored, destination))
         {
-            throw new EngineCorruptException("The engine's files are corrupt: a value is missing or damaged.");
+            throw new EngineCorruptException("The engine's files are corrupt: a value is missing.");
         }
     }
 

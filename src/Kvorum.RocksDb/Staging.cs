@@ -103,9 +103,9 @@ internal sealed class Staging(Database database) : IDisposable
         return EndOfDeleted(_deleted, key) is null ? database.Get(database.NewestReads, key) : null;
     }
 
-    /// <summary>Reads a <see cref="StoredValue"/>. False unless it exists and fills the destination.</summary>
+    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
     public bool TryCopy(byte[] key, Span<byte> destination) => _entries.TryGetValue(new Entry(key), out var entry)
-        ? StoredValue.TryCopy(ValueOf(entry), destination)
+        ? entry.Length == destination.Length && ValueOf(entry).TryCopyTo(destination)
         : database.TryCopy(database.NewestReads, key, destination);
 
     /// <summary>Walks over what is staged and what is written, up to an end; nothing may be staged meanwhile.</summary>

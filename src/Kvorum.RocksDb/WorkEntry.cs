@@ -5,26 +5,6 @@ namespace Kvorum.RocksDb;
 /// <summary>The entry of compaction's work list at which an iterator stands.</summary>
 internal static class WorkEntry
 {
-    /// <summary>The kind and content of a new entry that holds the sizes of what it drops.</summary>
-    public static (Obsolete Kind, byte[] Content) WithSizes(Obsolete kind, byte[] places, long bytes, int savedBytes)
-    {
-        kind |= savedBytes > 0 ? Obsolete.Sized | Obsolete.Compressed : Obsolete.Sized;
-        var content = new byte[places.Length + SizesLength(kind)];
-        places.CopyTo(content, 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(content.AsSpan(^sizeof(uint)), (uint)bytes);
-        if (savedBytes > 0)
-        {
-            BinaryPrimitives.WriteInt32LittleEndian(content.AsSpan(places.Length), savedBytes);
-        }
-
-        return (kind, content);
-    }
-
-    /// <summary>The <see cref="Rows.SavedBytes"/> of the row that the entry drops.</summary>
-    public static int SavedBytes(Iterator entry) => ((Obsolete)entry.Key[^1] & Obsolete.Compressed) != 0
-        ? BinaryPrimitives.ReadInt32LittleEndian(entry.Value[^(2 * sizeof(uint))..])
-        : 0;
-
     /// <summary>The size of what the entry drops.</summary>
     public static long Bytes(Database database, Iterator entry, nint reads)
     {
@@ -50,7 +30,7 @@ internal static class WorkEntry
         var isSized = (kind & Obsolete.Sized) != 0;
         var mayBeSeparate = !isSized
             || BinaryPrimitives.ReadUInt32LittleEndian(entry[^sizeof(uint)..]) > Rows.InlineBytesMax;
-        entry = entry[..^SizesLength(kind)];
+        entry = isSized ? entry[..^sizeof(uint)] : entry;
         if (mayBeSeparate)
         {
             batch.Delete(Keys.ValueOf((kind & Obsolete.Chain) == 0 ? entry : entry[..(entry.Length / 2)]));
@@ -75,7 +55,4 @@ internal static class WorkEntry
         batch.Delete(last);
         return count;
     }
-
-    private static int SizesLength(Obsolete kind) =>
-        (kind & Obsolete.Compressed) != 0 ? 2 * sizeof(uint) : (kind & Obsolete.Sized) != 0 ? sizeof(uint) : 0;
 }

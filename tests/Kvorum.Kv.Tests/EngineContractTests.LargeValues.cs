@@ -14,7 +14,7 @@ public abstract partial class EngineContractTests
     public void Scans_find_each_large_value_among_old_versions_at_every_revision(string versions)
     {
         using var script = new EngineScript(Open());
-        script.UseLatestLayout();
+        script.Engine.UseClusterVersion(ClusterVersion.Latest);
         var rows = new SortedDictionary<string, string>(StringComparer.Ordinal);
         var states = new List<(long Revision, string[] Rows)>();
         foreach (var (number, kind) in versions.Index())
@@ -22,7 +22,7 @@ public abstract partial class EngineContractTests
             var key = $"k{number}";
             for (var version = 0; version < (kind is > '1' and <= '9' ? kind - '0' : 1); version++)
             {
-                rows[key] = $"{key}.{version}".PadRight(kind == 's' ? 10 : number % 3 == 0 ? 2_000 : 9_000, '.');
+                rows[key] = $"{key}.{version}".PadRight(kind == 's' ? 10 : 2_000, '.');
                 Note(script.Put(key, rows[key]));
             }
 

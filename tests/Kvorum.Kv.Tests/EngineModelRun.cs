@@ -93,7 +93,6 @@ internal sealed class EngineModelRun(IEngine engine, int seed)
         var before = _model.Newest(key);
         var value = new byte[_random.Next(_random.Next(4) == 0 ? 2_000 : 400)];
         _random.NextBytes(value);
-        value = value.Length > 1_700 ? [.. value, .. new byte[8_000], .. value] : value; // An engine may compress it.
         var header = new RowHeader(
             NextRevision(), before?.Header.CreateRevision ?? _revision + 1, before?.Header.Version + 1 ?? 1, seed,
             false);

@@ -55,14 +55,6 @@ internal sealed class EngineScript(IEngine engine) : IDisposable
 
     public void Publish() => engine.Publish(new LogIndex(++Applied), Revision);
 
-    /// <summary>An engine may need to count its rows, and a publish, before it uses a version's layouts.</summary>
-    public void UseLatestLayout()
-    {
-        engine.UseClusterVersion(ClusterVersion.Latest);
-        Maintain();
-        Publish();
-    }
-
     public void Compact(long revision)
     {
         engine.Compact(revision);

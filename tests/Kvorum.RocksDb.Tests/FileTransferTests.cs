@@ -264,40 +264,6 @@ public sealed class FileTransferTests : IDisposable
     }
 
     [Fact]
-    public void Compressed_values_and_their_sizes_arrive_unchanged()
-    {
-        var large = new string('v', Compression.ValueBytesMin);
-        using var log = new LineLogger();
-        using (TestMachine sender = Open(1), receiver = Open(2))
-        {
-            sender.Engine.LimitWaste(TestDirectory.RoomyBytes);
-            sender.Apply(new SetClusterVersion(ClusterVersion.CompressedValues));
-            sender.Machine.Publish();
-            sender.Engine.DoMaintenance(); // Values are compressed once the sizes are counted and published.
-            With("small", sender);
-            With(large + "old", sender);
-            With(large, sender);
-
-            Verify(sender, receiver, log);
-            Assert.True(receiver.Machine.TrySwitchToFiles());
-
-            Assert.Equal(large, receiver.Get("key"));
-            Assert.Equal(sender.Snapshot(), receiver.Snapshot());
-        }
-
-        Assert.InRange(SizesOf(2).Saved, large.Length, 2L * large.Length);
-        Assert.Equal(SizesOf(1), SizesOf(2));
-
-        DataSizes SizesOf(ulong node)
-        {
-            var database = new Database(PathOf(node), TestDirectory.Options);
-            var stored = database.Get(database.NewestReads, Keys.Sizes);
-            database.LetGo();
-            return DataSizes.Decode(stored ?? [], "");
-        }
-    }
-
-    [Fact]
     public void Files_that_were_refused_for_a_long_read_no_longer_wait_for_the_applier()
     {
         using TestMachine sender = With("new", Open(1)), receiver = With("old", Open(2));

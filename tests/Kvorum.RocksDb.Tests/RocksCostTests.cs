@@ -30,7 +30,7 @@ public sealed class RocksCostTests : EngineCostTests, IDisposable
         Assert.Equal(before, PerfCounters.Sum("get_read_bytes"));
     }
 
-    protected override IEngine Open() => TestDirectory.OpenRoomy(_directory.Path);
+    protected override IEngine Open() => RocksEngine.Open(_directory.Path, TestDirectory.Options);
 
     protected override IEngine Reopen(IEngine engine)
     {

@@ -30,10 +30,5 @@ public sealed class RocksEngineTests : EngineContractTests, IDisposable
         Assert.InRange(view.HistorySteps, 10, 250);
     }
 
-    protected override IEngine Open()
-    {
-        var engine = _directory.OpenNew();
-        engine.LimitWaste(TestDirectory.RoomyBytes);
-        return engine;
-    }
+    protected override IEngine Open() => _directory.OpenNew();
 }

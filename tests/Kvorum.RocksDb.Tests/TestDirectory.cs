@@ -5,8 +5,6 @@ namespace Kvorum.RocksDb.Tests;
 /// <summary>A place for engines, gone with the test.</summary>
 internal sealed class TestDirectory : IDisposable
 {
-    public const long RoomyBytes = 1L << 40;
-
     private int _engines;
 
     public TestDirectory()
@@ -15,9 +13,8 @@ internal sealed class TestDirectory : IDisposable
         Path = Directory.CreateTempSubdirectory("kvorum-rocks-").FullName;
     }
 
-    /// <summary>Small buffers, so that tests reach files, too. Even a small store compresses its values.</summary>
-    public static RocksOptions Options { get; } =
-        new() { WriteBufferBytes = 1 << 20, BlockCacheBytes = 8 << 20, CachedDataBytesMax = 0 };
+    /// <summary>Small buffers, so that tests reach files, too.</summary>
+    public static RocksOptions Options { get; } = new() { WriteBufferBytes = 1 << 20, BlockCacheBytes = 8 << 20 };
 
     public string Path { get; }
 
@@ -43,14 +40,6 @@ internal sealed class TestDirectory : IDisposable
 
         database.LetGo();
         return rows;
-    }
-
-    /// <summary>An engine that compresses large values once the version allows it and its sizes are counted.</summary>
-    public static IEngine OpenRoomy(string path)
-    {
-        var engine = RocksDirectory.Open(path, Options, new EngineIdentity(1, 1));
-        engine.LimitWaste(RoomyBytes);
-        return engine;
     }
 
     public void Dispose() => Directory.Delete(Path, recursive: true);

@@ -27,12 +27,6 @@ public static class ClusterVersion
     /// <summary>The work limit counts only what a transaction examines, and its default is higher.</summary>
     public const int ActualWork = 7;
 
-    /// <summary>
-    /// The engine on RocksDB may store large values compressed. A comparison of one key is evaluated correctly when the
-    /// transaction's work exactly reaches the user's quota.
-    /// </summary>
-    public const int CompressedValues = 8;
-
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => CompressedValues;
+    public static int Latest => ActualWork;
 }

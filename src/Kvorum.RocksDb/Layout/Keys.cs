@@ -38,9 +38,6 @@ internal enum Obsolete : byte
 
     /// <summary>Added to one of the others from cluster version 5 on: the entry ends with the row's size.</summary>
     Sized = 4,
-
-    /// <summary>Added to a sized row whose value is compressed: the bytes saved precede the size.</summary>
-    Compressed = 8,
 }
 
 /// <summary>

@@ -23,7 +23,6 @@ internal static class Rows
 
     private const int IndirectFlagOffset = 11;
     private const int SeparateBytes = HeaderBytes + sizeof(int);
-    private const int CompressedBytes = SeparateBytes + sizeof(int);
     private const int DeltaHeaderBytes = HeaderBytes + Keys.RevisionBytes;
 
     /// <summary>Writes a row into a buffer that is made longer when it must.</summary>
@@ -37,16 +36,13 @@ internal static class Rows
     }
 
     /// <summary>Writes a row that has the length of its value in place of the value.</summary>
-    /// <param name="savedBytes">By how much compression has shortened the value.</param>
-    public static ReadOnlySpan<byte> WriteSeparate(
-        ref byte[] buffer, in RowHeader header, int valueLength, int savedBytes)
+    public static ReadOnlySpan<byte> WriteSeparate(ref byte[] buffer, in RowHeader header, int valueLength)
     {
-        var bytes = Room(ref buffer, CompressedBytes);
+        var bytes = Room(ref buffer, SeparateBytes);
         WriteHeader(bytes, header);
         bytes[IndirectFlagOffset] |= IndirectFlag;
         BinaryPrimitives.WriteInt32LittleEndian(bytes[HeaderBytes..], valueLength);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes[SeparateBytes..], savedBytes);
-        return savedBytes > 0 ? bytes : bytes[..SeparateBytes];
+        return bytes;
     }
 
     /// <param name="chainStart">The <see cref="ChainStart"/> of the previous row.</param>
@@ -61,14 +57,9 @@ internal static class Rows
         return bytes;
     }
 
-    public static bool IsDelta(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length > CompressedBytes;
+    public static bool IsDelta(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length != SeparateBytes;
 
-    public static bool IsSeparate(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length <= CompressedBytes;
-
-    /// <summary>By how much the row's value is shorter in <see cref="Table.Values"/>; 0 for any other row.</summary>
-    public static int SavedBytes(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length == CompressedBytes
-        ? BinaryPrimitives.ReadInt32LittleEndian(row[SeparateBytes..])
-        : 0;
+    public static bool IsSeparate(ReadOnlySpan<byte> row) => IsIndirect(row) && row.Length == SeparateBytes;
 
     public static int ValueLength(ReadOnlySpan<byte> row) => IsDelta(row) ? Delta(row).ListLength
         : IsSeparate(row) ? BinaryPrimitives.ReadInt32LittleEndian(row[HeaderBytes..])

@@ -118,7 +118,7 @@ internal sealed unsafe class Database
         return copy;
     }
 
-    /// <summary>Reads a <see cref="StoredValue"/>. False unless it exists and fills the destination.</summary>
+    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
     public bool TryCopy(nint readOptions, ReadOnlySpan<byte> key, Span<byte> destination)
     {
         if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
@@ -126,7 +126,7 @@ internal sealed unsafe class Database
             return false;
         }
 
-        var isCopied = StoredValue.TryCopy(value, destination);
+        var isCopied = value.Length == destination.Length && value.TryCopyTo(destination);
         Native.rocksdb_pinnableslice_destroy(slice);
         return isCopied;
     }

@@ -36,9 +36,6 @@ public sealed record RocksOptions
     /// <summary>Whether blocks are compressed (LZ4, and Zstandard when space gets short). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
 
-    /// <summary>For tests: the size from which a store's values are compressed, in place of the cache's.</summary>
-    internal long? CachedDataBytesMax { get; init; }
-
     /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
     public long ReclaimAboveBytes { get; init; } = long.MaxValue;
 

@@ -25,7 +25,7 @@ internal sealed record ProjectRule(
         new("Kvorum.Kv", "Kvorum.Kv", ["Kvorum.Raft"], [],
             [.. PureFrameworks, "System.Security.Cryptography"]), // SHA-256
         new("Kvorum.RocksDb", "Kvorum.RocksDb",
-            ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server"], ["K4os.Compression.LZ4", "RocksDB"]),
+            ["Kvorum.Kv", "Kvorum.Raft", "Kvorum.Storage", "Kvorum.Server"], ["RocksDB"]),
         new("Kvorum.Storage", "Kvorum.Storage", ["Kvorum.Raft"], ["ZstdSharp.Port"]),
         new("Kvorum.Node", "Kvorum.Node",
             ["Kvorum.Raft", "Kvorum.Kv", "Kvorum.Storage"], ["Microsoft.Extensions.Logging.Abstractions"]),
