@@ -40,7 +40,7 @@ internal static class PodsScenario
 
         var titles = names.Select(name => name switch { "rocksdb" => "RocksDB", "memory" => "Memory", _ => name });
         var head = $"| | {string.Join(" | ", titles)} |\n|---|{string.Concat(names.Select(_ => "--:|"))}\n";
-        var marker = (isCluster ? "three-nodes" : "one-node") + (percent == 100 ? "" : "-scaled");
+        var marker = isCluster ? "three-nodes" : percent == 100 ? "one-node" : "one-node-scaled";
         page.Replace(marker, head + string.Join('\n', rows));
         return 0;
 
