@@ -79,13 +79,15 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
     }
 
     /// <summary>
-    /// If the samples begin without a leader and the node has kept the one it found, earlier failures do not count.
-    /// Readiness probes cause such failures after every start.
+    /// If the samples begin without a leader or a state, and the node has kept the leader that it found, earlier
+    /// failures do not count. Probes cause them after every start, and while a new member receives its snapshot.
     /// </summary>
     private int SecondsFailing()
     {
         Sample[] sinceLeader = [.. samples.SkipWhile(sample => sample.Status.Leader is null)];
-        var counted = sinceLeader.All(sample => sample.Status.Leader is not null) ? sinceLeader : samples;
+        IReadOnlyList<Sample> counted = sinceLeader.All(sample => sample.Status.Leader is not null)
+            ? [.. sinceLeader.SkipWhile(sample => sample.Status.AppliedIndex == 0 && sample.Status.Term == _now.Term)]
+            : samples;
         return counted.Zip(counted.Skip(1)).Count(pair => pair.Second.Failures > pair.First.Failures);
     }
 

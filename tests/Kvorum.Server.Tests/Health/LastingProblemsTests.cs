@@ -39,23 +39,41 @@ public sealed class LastingProblemsTests
         Assert.Empty(Find(second => second < 4 ? Busy(second) : change(Busy(second), second - 3)));
     }
 
-    /// <param name="leaders">One character per second: L if the node knows a leader.</param>
+    /// <param name="leaders">Per second: L if the node knows a leader, J if it also has no state.</param>
     [Theory]
     [InlineData("-----L", 5, false)]
     [InlineData("---LLL", 5, false)]
     [InlineData("--LLLL", 5, true)]
     [InlineData("L-L--L", 5, true)]
     [InlineData("---L--", 5, true)]
-    public void Failures_before_a_leader_was_found_are_no_problem(string leaders, int failingSeconds, bool isReported)
+    [InlineData("JJJJJJ", 5, false)]
+    [InlineData("-JJJLL", 5, false)]
+    [InlineData("JJLLLL", 5, true)]
+    [InlineData("J-J--J", 5, true)]
+    public void Failures_before_a_node_was_ready_are_no_problem(string leaders, int failingSeconds, bool isReported)
     {
         Assert.Equal(isReported ? ["requests-failing n1"] : [], Find(second => Failing(Busy(second), second)));
 
         Sample Failing(Sample one, int second) => one with
         {
             Failures = Math.Min(second, failingSeconds),
-            Status = leaders[second] == 'L' ? one.Status : one.Status with { Role = NodeRole.Follower, Leader = null },
+            Status = leaders[second] switch
+            {
+                'L' => one.Status,
+                'J' => one.Status with { Role = NodeRole.Follower, AppliedIndex = 0 },
+                _ => one.Status with { Role = NodeRole.Follower, Leader = null },
+            },
         };
     }
+
+    [Fact]
+    public void Failures_count_while_a_new_cluster_changes_its_leader_every_second() => Assert.Contains(
+        "requests-failing n1",
+        Find(second => Busy(second) with
+        {
+            Failures = second,
+            Status = Busy(second).Status with { Term = (ulong)second, AppliedIndex = 0 },
+        }));
 
     [Fact]
     public void Large_writes_that_keep_failing_are_reported_without_a_rate_of_failures() => Assert.Equal(
@@ -118,6 +136,7 @@ public sealed class LastingProblemsTests
         {
             LastLogIndex = last,
             CommitIndex = last - 2,
+            AppliedIndex = last - 2,
             Members = [.. FakeKvorum.Leading.Members.Select(
                 member => member with { IsConnected = true, IsActive = true, Match = last - 2 })],
         };
