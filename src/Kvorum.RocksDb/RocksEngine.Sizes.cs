@@ -26,9 +26,6 @@ public sealed partial class RocksEngine
 
     private long _bytesGoal = long.MaxValue;
 
-    /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
-    private bool? _isLastLevelFast;
-
     /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
     private long _droppedBytes = long.MaxValue / 2;
 
@@ -193,15 +190,15 @@ public sealed partial class RocksEngine
     private void ChooseCompression()
     {
         var limit = Volatile.Read(ref _bytesGoal); // Its largest value means that the disk was not measured yet.
-        var hasRoom = limit < long.MaxValue && _sizes.Total < limit / 4;
-        var isDue = hasRoom ? _isLastLevelFast is null : _isLastLevelFast is true;
+        var hasRoom = _sizes.Total < Math.Min(limit, _reclaimAboveBytes) / 4;
+        var isDue = hasRoom ? limit < long.MaxValue && _database.IsLastLevelFast is null
+            : _database.IsLastLevelFast is true;
 
         // RocksDB saves its options, and a write that fails stops the node. A disk that fills up needs Zstandard most.
         var freeBytesMin = hasRoom ? _buffersBytesMax : 1 << 20;
         if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
         {
             _database.CompressLastLevel(isZstandard: !hasRoom);
-            _isLastLevelFast = hasRoom;
         }
     }
 }

@@ -62,6 +62,7 @@ public sealed partial class RocksEngine
         var isCounting = CountSlice();
         if (IsReclaimDue(isDropping: hasMore))
         {
+            ChooseCompression(); // After a start with a lower quota, nothing may have been published.
             _reclaimer.Request();
             _droppedBytes = 0;
         }

@@ -7,6 +7,9 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal sealed unsafe class Database
 {
+    private const string LastLevelOption = "bottommost_compression";
+    private const string Lz4 = "kLZ4Compression";
+
     private readonly string _path;
     private readonly NativeOptions _options;
     private readonly nint _writeOptions;
@@ -18,9 +21,23 @@ internal sealed unsafe class Database
     public Database(string path, RocksOptions options)
     {
         _path = path;
+
+        // Opening may start a merge, before the engine knows how much room it has.
+        var wasFast = options.IsCompressed && SavedOptions.Find(path, LastLevelOption) == Lz4;
         _options = new NativeOptions(options);
+        if (wasFast)
+        {
+            _options.CompressLastLevel(isZstandard: false);
+        }
+
         byte* error = null;
         Handle = Native.rocksdb_open(_options.Handle, path, &error);
+        if (wasFast)
+        {
+            IsLastLevelFast = true;
+            _options.CompressLastLevel(isZstandard: true); // For the tables of a loaded snapshot.
+        }
+
         if (error != null)
         {
             _options.Free();
@@ -44,6 +61,9 @@ internal sealed unsafe class Database
 
     /// <summary>Hears of stored bytes that turned out damaged, on the thread that wanted them.</summary>
     public Action<EngineCorruptException>? Damaged { get; set; }
+
+    /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
+    public bool? IsLastLevelFast { get; private set; }
 
     public int Holders => Volatile.Read(ref _holders);
 
@@ -100,9 +120,10 @@ internal sealed unsafe class Database
     {
         byte* error = null;
         Native.rocksdb_set_options(
-            Handle, 2, ["bottommost_compression", "bottommost_compression_opts"],
-            isZstandard ? ["kZSTD", "{enabled=true}"] : ["kLZ4Compression", "{enabled=false}"], &error);
+            Handle, 2, [LastLevelOption, "bottommost_compression_opts"],
+            isZstandard ? ["kZSTD", "{enabled=true}"] : [Lz4, "{enabled=false}"], &error);
         Check(error);
+        IsLastLevelFast = !isZstandard;
     }
 
     /// <summary>A copy of what stands under a key; null when nothing does.</summary>

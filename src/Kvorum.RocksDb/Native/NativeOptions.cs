@@ -34,13 +34,10 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_background_jobs(Handle, options.BackgroundThreadsMax);
         rocksdb_options_set_level_compaction_dynamic_level_bytes(Handle, 1);
         rocksdb_options_set_disable_auto_compactions(Handle, options.IsFrozen ? 1 : 0);
+        rocksdb_options_set_compression(Handle, options.IsCompressed ? Lz4 : 0);
         if (options.IsCompressed)
         {
-            Compress();
-        }
-        else
-        {
-            rocksdb_options_set_compression(Handle, 0);
+            CompressLastLevel(isZstandard: true);
         }
 
         rocksdb_options_set_bytes_per_sync(Handle, 1 << 20); // No long stall at the end of a file.
@@ -77,6 +74,14 @@ internal sealed partial class NativeOptions
 
     public nint Handle { get; }
 
+    /// <summary>An open database has a copy of these options, which this does not change.</summary>
+    public void CompressLastLevel(bool isZstandard)
+    {
+        rocksdb_options_set_bottommost_compression(Handle, isZstandard ? Zstd : Lz4);
+        rocksdb_options_set_bottommost_compression_options(
+            Handle, DefaultWindowBits, ZstdLevel, 0, 0, isEnabled: (byte)(isZstandard ? 1 : 0));
+    }
+
     public void Free()
     {
         rocksdb_options_destroy(Handle);
@@ -100,14 +105,6 @@ internal sealed partial class NativeOptions
             + $"memtable_insert_with_hint_prefix_extractor=fixed:{Keys.PrefixBytes}",
             Handle, &error);
         Status.Check(error, "its options");
-    }
-
-    /// <summary>As for a store that is short of space. <see cref="Database.CompressLastLevel"/> changes it.</summary>
-    private void Compress()
-    {
-        rocksdb_options_set_compression(Handle, Lz4);
-        rocksdb_options_set_bottommost_compression(Handle, Zstd);
-        rocksdb_options_set_bottommost_compression_options(Handle, DefaultWindowBits, ZstdLevel, 0, 0, isEnabled: 1);
     }
 
     [LibraryImport(RocksLibrary.Name)]

@@ -1,0 +1,22 @@
+namespace Kvorum.RocksDb;
+
+/// <summary>The options that RocksDB saves in a database's directory at each open and each change.</summary>
+internal static class SavedOptions
+{
+    /// <returns>The option's newest value; null if there is none, or the file cannot be read.</returns>
+    public static string? Find(string path, string name)
+    {
+        var prefix = $"{name}=";
+        try
+        {
+            var newest = Directory.GetFiles(path, "OPTIONS-*").Where(file => !Path.HasExtension(file))
+                .OrderBy(file => file.Length).ThenBy(file => file, StringComparer.Ordinal).LastOrDefault();
+            return newest is null ? null : File.ReadLines(newest).Select(line => line.Trim())
+                .FirstOrDefault(line => line.StartsWith(prefix, StringComparison.Ordinal))?[prefix.Length..];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null; // RocksDB needs no old file of options, and writes a new one.
+        }
+    }
+}
