@@ -24,15 +24,13 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         {
             Checkpoint.Create(database, _outgoing);
             ByteSink sink;
-            ulong digest;
             using (var copy = (RocksEngine)RocksEngine.Open(_outgoing, _options))
             {
                 sink = begin(copy);
-                digest = RowDigest.Of(copy.Newest, () => sink([]));
                 copy.Flush(); // Opening it has written, and closing it would not report a failure.
             }
 
-            FileArchive.Write(_outgoing, format, digest, sink);
+            FileArchive.Write(_outgoing, format, sink);
         }
         finally
         {
@@ -49,17 +47,22 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
             DropReceived();
             FileArchive.Check(!Directory.Exists(Switch.Incoming), $"'{Switch.Incoming}' cannot be emptied");
             disk.CreateDirectory(Switch.Incoming);
-            var expected = FileArchive.Read(source, format, disk, Switch.Incoming);
+            FileArchive.Read(source, format, disk, Switch.Incoming);
             using (var received = (RocksEngine)RocksEngine.Open(Switch.Incoming, _options))
             {
-                var found = RowDigest.Of(received.Newest);
-                FileArchive.Check(found == expected, $"their rows hash to {found:x16}, not {expected:x16}");
+                Verify(received.Newest);
                 TakeOver(received.Newest.Database);
                 accept(received);
                 received.Flush();
             }
 
             Switch.Prepare();
+        }
+        catch (EngineCorruptException e) when (Status.TextOf(e) is { } text)
+        {
+            // The usual advice is for a node whose own files are corrupt.
+            DropReceived();
+            throw new EngineCorruptException($"The received files are corrupt: {text}. Check the disks of both nodes.");
         }
         catch (Exception e) when (IsRefusal(e))
         {
@@ -95,6 +98,21 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         {
             // It is not there, or another program has a file open on Windows. The next start tries again.
         }
+    }
+
+    /// <summary>Reading every row makes RocksDB check and decompress every block of data.</summary>
+    /// <exception cref="EngineCorruptException">A block is damaged, or keys are missing.</exception>
+    private static void Verify(Moment received)
+    {
+        var (start, keys, expected) = (Keys.Generation(0), 0L, received.State.KeyCount);
+        var newest = Keys.Plain(received.State.Generation, Table.Newest, []);
+        using var cursor = received.Iterate(start, Keys.Generation(uint.MaxValue), isWalk: true);
+        for (var isAtKey = cursor.Seek(start); isAtKey; isAtKey = cursor.MoveNext())
+        {
+            keys += cursor.Key.StartsWith(newest) ? 1 : 0;
+        }
+
+        FileArchive.Check(keys == expected, $"they hold {keys} keys, not {expected}");
     }
 
     private void TakeOver(Database received)

@@ -13,8 +13,8 @@ namespace Kvorum.RocksDb.Tests;
 /// <summary>One engine takes the files of another.</summary>
 public sealed class FileTransferTests : IDisposable
 {
-    /// <summary>In the stream: after format and digest, the first file's kind, number and length.</summary>
-    private const int FirstFile = 16, FirstData = FirstFile + 24;
+    /// <summary>In the stream: after the format, the first file's kind, number and length.</summary>
+    private const int FirstFile = 8, FirstData = FirstFile + 24;
 
     private readonly TestDirectory _directory = new();
 
@@ -109,8 +109,7 @@ public sealed class FileTransferTests : IDisposable
 
     [Theory]
     [InlineData("another format", "their format is")]
-    [InlineData("another digest", "their rows hash to")]
-    [InlineData("a flipped bit", "corrupt data")]
+    [InlineData("a flipped bit", "Check the disks of both nodes.")]
     [InlineData("a missing table", "")]
     [InlineData("a repeated table", "unsorted")]
     [InlineData("an unknown kind", "unknown kind")]
@@ -128,7 +127,6 @@ public sealed class FileTransferTests : IDisposable
         files = fault switch
         {
             "another format" => Flip(6, 1),
-            "another digest" => Flip(8, 1),
             "a flipped bit" => Flip(FirstData + 10, 1),
             "a missing table" => [.. files[..FirstFile], .. files[second..]],
             "a repeated table" => [.. files[..second], .. files[FirstFile..]],
@@ -144,11 +142,64 @@ public sealed class FileTransferTests : IDisposable
 
         Assert.True(FileReceiver.IsHarmless(error), error.ToString());
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("directory away", error.Message, StringComparison.Ordinal);
         Assert.Empty(Directory.GetDirectories(PathOf(2)));
         Assert.False(File.Exists(Path.Combine(PathOf(2), DamageNote.Name)));
         Assert.Equal("old", receiver.Get("key"));
 
         byte[] Flip(int place, byte bits) => [.. files[..place], (byte)(files[place] ^ bits), .. files[(place + 1)..]];
+    }
+
+    [Fact]
+    public void Files_that_have_lost_a_key_are_refused()
+    {
+        using (var lossy = With("new", new TestMachine(engine: RocksEngine.Open(PathOf(1), TestDirectory.Options))))
+        {
+            using var batch = new Batch();
+            batch.Delete(Keys.Plain(EngineState.Empty.Generation, Table.Newest, "key"u8));
+            ((RocksEngine)lossy.Engine).Newest.Database.Write(batch);
+        }
+
+        using TestMachine sender = Open(1), receiver = Open(2);
+
+        var error = Assert.Throws<EngineCorruptException>(() => Receive(receiver, Send(sender)));
+
+        Assert.Contains("they hold 0 keys, not 1", error.Message, StringComparison.Ordinal);
+    }
+
+    /// <summary>The sender checks no block, so damage arrives with valid checksums of the stream.</summary>
+    [Fact]
+    public void Damage_anywhere_in_a_table_of_the_last_level_is_refused_or_harmless()
+    {
+        string[] keys = [.. Enumerable.Range(0, 200).Select(i => $"key {i}")];
+        using (var merged = new TestMachine(engine: RocksEngine.Open(PathOf(1), TestDirectory.Options)))
+        {
+            Array.ForEach(keys, key => merged.Put(key, key));
+            merged.Machine.Publish();
+            ((RocksEngine)merged.Engine).Newest.Database.MergeAll();
+        }
+
+        using TestMachine sender = Open(1), receiver = Open(2);
+        var files = Send(sender);
+        var (length, refusals) = (BinaryPrimitives.ReadInt32LittleEndian(files.AsSpan(FirstData - 8)), 0);
+
+        // The step is below the size of the filter, which has more than a byte per key.
+        for (var place = FirstData; place < FirstData + length; place += keys.Length)
+        {
+            byte[] damaged = [.. files[..place], (byte)~files[place], .. files[(place + 1)..]];
+            if (Record.Exception(() => Receive(receiver, damaged)) is { } error)
+            {
+                Assert.True(FileReceiver.IsHarmless(error), error.ToString());
+                refusals++;
+                continue;
+            }
+
+            Assert.True(receiver.Machine.TrySwitchToFiles());
+            Assert.Equal(keys, keys.Select(key => receiver.Get(key)));
+            Assert.Equal(sender.Snapshot(), receiver.Snapshot());
+        }
+
+        Assert.InRange(refusals, 10, length);
     }
 
     [Fact]
@@ -357,7 +408,7 @@ public sealed class FileTransferTests : IDisposable
         File.WriteAllText(Path.Combine(_directory.Path, "OPTIONS-1000000"), "[Version]\n  rocksdb_version=11.2.1\n");
         File.WriteAllText(Path.Combine(_directory.Path, "OPTIONS-1000001.dbtmp"), "");
 
-        Assert.Equal(0x0001_000B_0002_0001UL, FileFormat.Of(_directory.Path));
+        Assert.Equal(0x0002_000B_0002_0001UL, FileFormat.Of(_directory.Path));
     }
 
     [Fact]

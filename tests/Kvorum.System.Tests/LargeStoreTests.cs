@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Kvorum.Client;
 using Kvorum.RocksDb;
 
@@ -91,7 +92,9 @@ public sealed class LargeStoreTests
             Assert.True(!partial.Exists || partial.Length >= receivedBytes, "The transfer began again.");
             return learner.Log.Contains("Replaced the engine's files", StringComparison.Ordinal);
         });
-        Assert.Matches($@"Replaced the engine's files with the leader's at \d+/{index}:", learner.Log);
+        var installed = Regex.Match(learner.Log, $@"engine's files with the leader's at \d+/{index}: (\d+) bytes");
+        Assert.True(installed.Success, "The learner installed another snapshot.");
+        Assert.InRange(long.Parse(installed.Groups[1].Value, null), 1, DataBytes / 3);
         var last = (await Wait.ForAsync("the leader's status", Limit, node.StateAsync)).LastApplied;
         await Wait.UntilAsync("the learner's catching up", Limit, async () =>
             (await learner.StateAsync())?.LastApplied >= last);

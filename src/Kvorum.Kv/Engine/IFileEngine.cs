@@ -12,18 +12,13 @@ public interface IFileEngine : IEngine
     ulong FileFormat { get; }
 
     /// <summary>Writes the files of a state that is durable, and no older than the last publish.</summary>
-    /// <param name="begin">
-    /// Gets an engine with that state, valid during the call. The sink that it returns also gets empty spans while the
-    /// rows are hashed.
-    /// </param>
+    /// <param name="begin">Gets an engine with that state, valid during the call.</param>
     void SendFiles(Func<IEngine, ByteSink> begin);
 
     /// <summary>As <see cref="IEngine.DemandRoom"/>, with room for so many more bytes.</summary>
     void DemandRoomFor(long bytes);
 
-    /// <summary>
-    /// Stores what <see cref="SendFiles"/> wrote beside the current state, and verifies that it has the sender's rows.
-    /// </summary>
+    /// <summary>Stores what <see cref="SendFiles"/> wrote beside the current state, and verifies every row.</summary>
     /// <param name="accept">Gets an engine with the received state, valid during the call. It throws to refuse.</param>
     void ReceiveFiles(ByteSource source, Action<IEngine> accept);
 

@@ -20,8 +20,13 @@ internal static unsafe class Status
 
         var text = Marshal.PtrToStringUTF8((nint)error) ?? "";
         Native.rocksdb_free(error);
-        throw Of(text, path);
+        var failure = Of(text, path);
+        failure.Data[nameof(Status)] = text;
+        throw failure;
     }
+
+    /// <returns>RocksDB's own words, without advice; null if the exception is not from here.</returns>
+    public static string? TextOf(Exception failure) => failure.Data[nameof(Status)] as string;
 
     private static Exception Of(string text, string path) =>
         text.StartsWith("Corruption", StringComparison.Ordinal)

@@ -26,11 +26,11 @@ internal static class FileArchive
     /// <summary>As for a snapshot: the log's syncs must not queue behind more.</summary>
     private const long UnsyncedBytesMax = 32 << 20;
 
-    public static void Write(string path, ulong format, ulong digest, ByteSink sink)
+    public static void Write(string path, ulong format, ByteSink sink)
     {
         var disk = new ReadOnlyDisk();
         var buffer = new byte[BufferBytes];
-        WriteNumbers(sink, format, digest);
+        WriteNumbers(sink, format);
         var tables = disk.List(path).Where(name => name.EndsWith(".sst", StringComparison.Ordinal));
         foreach (var number in tables.Select(name => NumberOf(Path.GetFileNameWithoutExtension(name))).Order())
         {
@@ -52,12 +52,11 @@ internal static class FileArchive
     }
 
     /// <summary>Reads the source to its end, and stores the files durably in an empty directory.</summary>
-    /// <returns>The sender's <see cref="RowDigest"/>.</returns>
     /// <exception cref="EngineCorruptException">The stream is malformed, or of another format.</exception>
-    public static ulong Read(ByteSource source, ulong format, IDisk disk, string path)
+    public static void Read(ByteSource source, ulong format, IDisk disk, string path)
     {
         var buffer = new byte[BufferBytes];
-        var (found, digest) = (ReadNumber(source), ReadNumber(source));
+        var found = ReadNumber(source);
         Check(found == format && format != 0, $"their format is {found:x16}, and this engine's is {format:x16}");
         var (kind, number) = (TableKind, 0UL);
         for (var tables = 0; kind == TableKind; tables++)
@@ -83,7 +82,6 @@ internal static class FileArchive
         Check(source(buffer) == 0, "bytes follow the manifest");
         Save(disk, Path.Combine(path, Current), $"{NameOf(kind, number)}\n");
         disk.SyncDirectory(path);
-        return digest;
     }
 
     /// <summary>Writes and syncs a new file.</summary>

@@ -7,21 +7,12 @@ internal static class FileFormat
     /// Raise it when files are sent differently, or store something new that no cluster version guards. What needs a
     /// new cluster version needs no raise: the version fence keeps snapshots from members that do not support it.
     /// </summary>
-    private const ulong Layout = 1;
-
-    private const string VersionOption = "rocksdb_version=";
+    private const ulong Layout = 2;
 
     /// <summary>The layout and the library's version, 16 bits for each number; 0 if the version is unknown.</summary>
     /// <param name="path">Of an open database. The C API lacks the version, but each open saves it there.</param>
-    public static ulong Of(string path)
-    {
-        var options = Directory.GetFiles(path, "OPTIONS-*").Where(file => !Path.HasExtension(file))
-            .OrderBy(file => file.Length).ThenBy(file => file, StringComparer.Ordinal).LastOrDefault();
-        var line = options is null ? null : File.ReadLines(options).Select(text => text.Trim())
-            .FirstOrDefault(text => text.StartsWith(VersionOption, StringComparison.Ordinal));
-        return Version.TryParse(line?[VersionOption.Length..], out var version)
-            ? (Layout << 48) | ((ulong)(ushort)version.Major << 32) | ((ulong)(ushort)version.Minor << 16)
-                | (ushort)version.Build
-            : 0;
-    }
+    public static ulong Of(string path) => Version.TryParse(SavedOptions.Find(path, "rocksdb_version"), out var version)
+        ? (Layout << 48) | ((ulong)(ushort)version.Major << 32) | ((ulong)(ushort)version.Minor << 16)
+            | (ushort)version.Build
+        : 0;
 }
