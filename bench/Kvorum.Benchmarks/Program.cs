@@ -16,7 +16,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["auth"] = AuthScenario.RunAsync,
     ["bucket"] = BucketScenario.RunAsync,
     ["compare-dotnext"] = DotNextComparison.RunAsync,
-    ["compare-etcd"] = arguments => Task.FromResult(EtcdComparison.Run(arguments)),
+    ["compare-etcd"] = EtcdComparison.RunAsync,
     ["engines"] = arguments => Task.FromResult(EnginesScenario.Run(arguments)),
     ["idle-clients"] = IdleClientsScenario.RunAsync,
     ["kubernetes"] = KubernetesScenario.RunAsync,

@@ -15,6 +15,12 @@ internal sealed class Arguments(string[] values)
     public TimeSpan Seconds(int index, double fallback) =>
         TimeSpan.FromSeconds(index < values.Length ? double.Parse(values[index], null) : fallback);
 
+    /// <summary>By default the first of the choices.</summary>
+    public string OneOf(int index, params string[] choices) =>
+        Text(index, choices[0]) is var text && choices.Contains(text)
+            ? text
+            : throw new UsageException($"Expected {string.Join(" or ", choices)}, found '{text}'.");
+
     /// <summary>Names separated by commas; by default, or for "all", every known one.</summary>
     public string[] Names(int index, IEnumerable<string> known)
     {

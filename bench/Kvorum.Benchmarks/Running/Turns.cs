@@ -2,9 +2,14 @@ using System.Diagnostics;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary>Runs load generators one at a time for 100 ms each, which cancels out the machine's drift.</summary>
+/// <summary>Stores take turns, which cancels out the machine's drift.</summary>
 internal static class Turns
 {
+    /// <summary>Another goes first in each round, so that none always finds the caches as another left them.</summary>
+    public static T[] Order<T>(T[] sides, int round) =>
+        [.. sides[(round % sides.Length)..], .. sides[..(round % sides.Length)]];
+
+    /// <summary>Runs load generators one at a time for 100 ms each.</summary>
     /// <param name="count">The calls that a generator's node has served, and the node's CPU time.</param>
     /// <returns>For each generator, which is left paused: calls per second, and microseconds of CPU per call.</returns>
     public static async Task<(double Rate, double Cpu)[]> MeasureAsync(

@@ -1,12 +1,11 @@
 using System.Diagnostics;
-using System.Text.Json.Nodes;
 
 namespace Kvorum.Benchmarks;
 
 /// <summary><c>engines [keys] [rocksdb,memory,etcd]</c>: one node with many keys, on each engine and on etcd.</summary>
 /// <remarks>
-/// Each node gets every key once (16 bytes, with 256 random ones), is measured, killed and started again, read at
-/// random, and then sends everything to an empty second node. Ten million keys need about 25 GB of disk.
+/// Each node gets every key once (16 bytes, with 256 random ones), is measured, killed and started again, and read at
+/// random.
 /// </remarks>
 internal static class EnginesScenario
 {
@@ -16,22 +15,17 @@ internal static class EnginesScenario
     public static int Run(Arguments arguments)
     {
         var (keys, engines) = (arguments.Count(0, 10_000_000), arguments.Text(1, "rocksdb,memory,etcd").Split(','));
-        var page = new ResultsPage();
         var figures = engines.SelectMany(engine => Measure(engine, keys).Select(figure =>
         {
             Console.WriteLine($"{engine}: {figure.Name}: {figure.Text}");
             return figure;
         })).ToLookup(figure => figure.Name, figure => figure.Text);
         var titles = engines.Select(engine => engine == Programs.Etcd ? engine : $"Kvorum, {engine}");
-        var table = $"""
-            {keys:N0} keys, {page.Conditions}
-
-            | One node | {string.Join(" | ", titles)} |
+        Console.WriteLine($"""
+            | {keys:N0} keys | {string.Join(" | ", titles)} |
             | --- |{string.Concat(engines.Select(_ => " --- |"))}
             {string.Join('\n', figures.Select(row => $"| {row.Key} | {string.Join(" | ", row)} |"))}
-            """;
-        Console.WriteLine($"{table}\n");
-        page.Replace("engines", table);
+            """);
         return 0;
     }
 
@@ -39,8 +33,7 @@ internal static class EnginesScenario
     {
         using var workspace = new Workspace("engines");
         var isEtcd = engine == Programs.Etcd;
-        var nodes = workspace.CreateNodes(isEtcd ? Programs.Etcd : Programs.Built, 2);
-        var (node, second) = (nodes[0], nodes[1]);
+        var node = workspace.CreateNodes(isEtcd ? Programs.Etcd : Programs.Built, 1)[0];
         var flags = $"--quota-backend-bytes {QuotaBytes} {(isEtcd ? "" : $"--engine {engine}")}";
         Start();
 
@@ -61,24 +54,6 @@ internal static class EnginesScenario
         yield return ($"ranges of {RangeKeys} keys per second", Read($"--range-keys {RangeKeys}"));
         yield return ("memory after reads", Memory("VmRSS"));
 
-        var (target, join) = (AppliedIndex(node), $"--join {node.Url}");
-        if (isEtcd)
-        {
-            Programs.Run(
-                "etcdctl", $"--endpoints={node.Url} member add {second.Name} --learner --peer-urls={second.PeerUrl}");
-            join = $"{StoreNode.InitialCluster(nodes)} --initial-cluster-state existing";
-        }
-
-        clock.Restart();
-        second.Start($"{flags} {join}");
-        while (AppliedIndex(second) < target)
-        {
-            Thread.Sleep(100);
-        }
-
-        yield return ("snapshot transfer to an empty node", $"{clock.Elapsed.TotalSeconds:N1} s");
-        yield return ("peak memory of the sender", Memory("VmHWM"));
-
         void Start()
         {
             node.Start($"{flags} {StoreNode.InitialCluster(node)}");
@@ -91,20 +66,6 @@ internal static class EnginesScenario
         {
             var reads = node.Bench($"--op range --filled --clients 100 --seconds {ReadSeconds} --keys {keys} {range}");
             return $"{reads.Rate:N0}, median {reads.Median:N0} µs";
-        }
-    }
-
-    /// <summary>0 while the node does not respond.</summary>
-    private static long AppliedIndex(StoreNode node)
-    {
-        try
-        {
-            var status = Programs.Run("etcdctl", $"--endpoints={node.Url} endpoint status --write-out=json");
-            return (long?)JsonNode.Parse(status)?[0]?["Status"]?["raftAppliedIndex"] ?? 0;
-        }
-        catch (IOException)
-        {
-            return 0;
         }
     }
 }

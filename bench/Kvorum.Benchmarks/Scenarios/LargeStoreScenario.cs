@@ -67,9 +67,7 @@ internal sealed class LargeStoreScenario : IDisposable
         }
 
         var table = $"""
-            {gigabytes} GB in {run._keys:N0} keys, {page.Conditions}
-
-            | Measurement | Result |
+            | {gigabytes} GB in {run._keys:N0} keys | Result |
             | --- | --- |
             {string.Join('\n', run._rows)}
             """;

@@ -17,7 +17,7 @@ internal sealed class ListComparison(StoreNode node) : IDisposable
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var (page, rounds, megabytes) = (new ResultsPage(), arguments.Count(0, 3), arguments.Count(1, 1_000));
+        var (rounds, megabytes) = (arguments.Count(0, 3), arguments.Count(1, 1_000));
         using var workspace = new Workspace("lists");
         using ListComparison rocks = Start(Programs.Published, "--engine rocksdb"),
             memory = Start(Programs.Published, ""), etcd = Start(Programs.Etcd, "");
@@ -35,7 +35,6 @@ internal sealed class ListComparison(StoreNode node) : IDisposable
         var table = "| List | RocksDB | Memory engine | etcd | CPU, RocksDB to etcd |\n|---|---|---|---|--:|\n"
             + string.Join('\n', rows);
         Console.WriteLine(table);
-        page.Replace("lists", table);
         return 0;
 
         ListComparison Start(string program, string flags)

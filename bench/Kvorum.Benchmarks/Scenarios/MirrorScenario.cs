@@ -17,16 +17,14 @@ internal sealed class MirrorScenario(StoreNode plain, StoreNode mirrored, Proces
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var (keys, page) = (arguments.Count(0, 1_000_000), new ResultsPage());
+        var keys = arguments.Count(0, 1_000_000);
         using var workspace = new Workspace("mirror");
         var (redis, port) = workspace.StartRedis(isDurable: false);
         var scenario = new MirrorScenario(Start(""), Start($"--mirror redis://127.0.0.1:{port}"), redis);
         await scenario.CompareAsync();
         scenario.CatchUp();
         scenario.Refill(keys, port);
-        page.Replace("mirror", $"""
-            {page.Conditions}
-
+        Console.WriteLine($"""
             | Median (lowest to highest) of {Rounds} rounds of {RoundSeconds} s | |
             | --- | --- |
             {string.Join('\n', scenario._rows)}

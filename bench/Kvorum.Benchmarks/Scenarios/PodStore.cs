@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
@@ -8,7 +9,7 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Benchmarks;
 
 /// <summary>
-/// One store of the <see cref="PodsScenario"/>. Each step returns its nodes' CPU time in microseconds per key or call.
+/// One store of the <see cref="PodsScenario"/>. Each load returns its nodes' CPU time in microseconds per key or call.
 /// </summary>
 internal sealed class PodStore : IDisposable
 {
@@ -30,7 +31,7 @@ internal sealed class PodStore : IDisposable
     /// </param>
     public PodStore(Workspace workspace, string name, TestCertificates? authority, int keys, int valueBytes)
     {
-        (_keys, _valueBytes) = (keys, valueBytes);
+        (Name, _keys, _valueBytes) = (name, keys, valueBytes);
         var (engine, program) = name.Split('=') is [var named, var path] ? (named, Path.GetFullPath(path))
             : (name, name == Programs.Etcd ? name : Programs.Published);
         _flags = $"--quota-backend-bytes 8000000000 {(engine == Programs.Etcd ? "" : $"--engine {engine}")}";
@@ -53,6 +54,8 @@ internal sealed class PodStore : IDisposable
         _callers = Array.ConvertAll(_nodes, node => new TenantCaller(node.ExtraUrl!, "", tls: Trusting(authority)));
     }
 
+    public string Name { get; }
+
     public double DiskMebibytes => _nodes.Max(node => node.DiskBytes) / (double)(1 << 20);
 
     private bool IsCluster => _nodes.Length > 1;
@@ -64,12 +67,15 @@ internal sealed class PodStore : IDisposable
     /// <summary>Of the largest node.</summary>
     public double MemoryMebibytes(string field) => _nodes.Max(node => node.MemoryMebibytes(field));
 
+    /// <returns>The milliseconds until every node serves a linearizable read.</returns>
     public async Task<double> StartAsync()
     {
+        var clock = Stopwatch.StartNew();
         Array.ForEach(_nodes, node => node.Start($"{_flags} {StoreNode.InitialCluster(_nodes)}"));
         Array.ForEach(_nodes, node => node.WaitUntilHealthy());
+        clock.Stop();
         await IdleAsync();
-        return CpuTime.TotalMicroseconds / _keys;
+        return clock.Elapsed.TotalMilliseconds;
     }
 
     public Task<double> RestartAsync()
@@ -95,10 +101,10 @@ internal sealed class PodStore : IDisposable
         await IdleAsync();
     });
 
-    public Task<double> ReadAtRandomAsync() => CallAsync(100, 10_000, async () =>
+    public Task<double> ReadAtRandomAsync() => CallAsync(100, 20_000, async () =>
         Expect(_valueBytes, (await AnyCaller.GetAsync(Key(Random.Shared.Next(_keys)))).Kvs.Single().Value.Length));
 
-    public Task<double> ReadFirstPagesAsync() => CallAsync(20, 1_000, async () =>
+    public Task<double> ReadFirstPagesAsync() => CallAsync(20, 2_000, async () =>
     {
         var number = Random.Shared.Next(Namespaces);
         var prefix = Namespace(number);

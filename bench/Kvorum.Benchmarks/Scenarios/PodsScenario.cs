@@ -2,35 +2,43 @@ using Kvorum.Server.Tests.Security;
 
 namespace Kvorum.Benchmarks;
 
+/// <param name="Values">"large" or "small".</param>
+/// <param name="Sizes">Numbers of keys.</param>
+internal sealed record PodLoad(string Values, int[] Sizes, bool IsCluster = false);
+
 /// <summary>
-/// <c>one-node|three-nodes [percent] [rocksdb,memory,etcd] [small,large] [page]</c>: the servers' CPU time for fills,
-/// reads and lists of Kubernetes-like keys. <c>rocksdb=PROGRAM</c> measures another build.
+/// <c>one-node|three-nodes [large|small] [keys] [rounds] [stores]</c>: the servers' CPU time for fills, reads and lists
+/// of Kubernetes-like keys. The store <c>rocksdb=PROGRAM</c> is another build.
 /// </summary>
-/// <remarks>The stores take turns. A fill is the sum of its slices, and a read the median of its rounds.</remarks>
+/// <remarks>Each round has new nodes. The stores take turns at each read, and at each slice of the fill.</remarks>
 internal static class PodsScenario
 {
-    private const int Rounds = 5;
-
-    private static readonly string[] Stores = ["rocksdb", "memory", Programs.Etcd];
+    private const int Slices = 5;
 
     public static async Task<int> RunAsync(Arguments arguments, bool isCluster)
     {
-        var (percent, names) = (arguments.Count(0, 100), arguments.Text(1, string.Join(',', Stores)).Split(','));
-        _ = new Arguments([string.Join(',', names.Select(name => name.Split('=')[0]))]).Names(0, Stores);
-        var page = new ResultsPage(arguments.Text(3, ResultsPage.DefaultPath));
-        var rows = new List<string>();
-        foreach (var size in arguments.Names(2, ["small", "large"]))
+        var values = arguments.OneOf(0, "large", "small");
+        var keys = arguments.Count(1, (values == "large" ? 60_000 : 1_000_000) / (isCluster ? 10 : 1));
+        var names = arguments.Text(3, string.Join(',', UsedStoreScenario.Stores)).Split(',');
+        _ = new Arguments([string.Join(',', names.Select(name => name.Split('=')[0]))])
+            .Names(0, UsedStoreScenario.Stores);
+        Console.WriteLine(await MeasureAsync(names, arguments.Count(2, 1), new PodLoad(values, [keys], isCluster)));
+        return 0;
+    }
+
+    public static async Task<string> MeasureAsync(string[] names, int rounds, PodLoad load)
+    {
+        var table = new ComparisonTable();
+        foreach (var (round, keys) in load.Sizes.SelectMany(keys => Enumerable.Repeat(keys, rounds).Index()))
         {
-            var (keys, valueBytes) = size == "small" ? (20_000 * percent, 300) : (600 * percent, 15_000);
-            keys /= isCluster ? 10 : 1;
-            Add($"**{keys:N0} values of {valueBytes:N0} bytes**", names.Select(_ => ""));
             using var workspace = new Workspace("pods");
-            using var authority = isCluster ? new TestCertificates() : null;
-            var stores = Array.ConvertAll(names, name => new PodStore(workspace, name, authority, keys, valueBytes));
+            using var authority = load.IsCluster ? new TestCertificates() : null;
+            var stores = Array.ConvertAll(
+                Turns.Order(names, round),
+                name => new PodStore(workspace, name, authority, keys, load.Values == "large" ? 15_000 : 300));
             try
             {
-                await CompareAsync(stores, (name, figures) => Add(
-                    name, figures.Select(figure => figure < 10 ? $"{figure:N1}" : $"{figure:N0}")));
+                await CompareAsync(stores, (row, store, value) => table.Add(row, $"{keys:N0} keys", store.Name, value));
             }
             finally
             {
@@ -38,47 +46,45 @@ internal static class PodsScenario
             }
         }
 
-        var titles = names.Select(name => name switch { "rocksdb" => "RocksDB", "memory" => "Memory", _ => name });
-        var head = $"| | {string.Join(" | ", titles)} |\n|---|{string.Concat(names.Select(_ => "--:|"))}\n";
-        var marker = isCluster ? "three-nodes" : percent == 100 ? "one-node" : "one-node-scaled";
-        page.Replace(marker, head + string.Join('\n', rows));
-        return 0;
-
-        void Add(string name, IEnumerable<string> cells)
-        {
-            rows.Add($"| {name} | {string.Join(" | ", cells)} |");
-            Console.WriteLine(rows[^1]);
-        }
+        return table.ToString();
     }
 
-    private static async Task CompareAsync(PodStore[] stores, Action<string, IEnumerable<double>> report)
+    private static async Task CompareAsync(PodStore[] stores, Action<string, PodStore, double> report)
     {
-        await ByTurnsAsync(stores, 1, (store, _) => store.StartAsync());
-        var fills = await ByTurnsAsync(stores, Rounds, (store, round) => store.FillAsync(round, Rounds));
-        report("fill", fills.Select(slices => slices.Sum()));
-        report("peak memory during the fill (MiB)", stores.Select(store => store.MemoryMebibytes("VmHWM")));
-        await ByTurnsAsync(stores, 1, (store, _) => store.RestartAsync());
-        report("peak memory after a restart (MiB)", stores.Select(store => store.MemoryMebibytes("VmHWM")));
-        await ReadAsync("random read", store => store.ReadAtRandomAsync());
-        await ReadAsync("first page", store => store.ReadFirstPagesAsync());
-        await ReadAsync("whole list", store => store.ListAsync());
-        report("resident memory at the end (MiB)", stores.Select(store => store.MemoryMebibytes("VmRSS")));
-        report("disk space (MiB)", stores.Select(store => store.DiskMebibytes));
-
-        async Task ReadAsync(string name, Func<PodStore, Task<double>> measure) => report(
-            name, (await ByTurnsAsync(stores, Rounds, (store, _) => measure(store))).Select(side => side.Median()));
-    }
-
-    private static async Task<List<double>[]> ByTurnsAsync(
-        PodStore[] stores, int rounds, Func<PodStore, int, Task<double>> measure)
-    {
-        var figures = Array.ConvertAll(stores, _ => new List<double>());
-        for (var turn = 0; turn < rounds * stores.Length; turn++)
+        await ByTurnsAsync(null, store => store.StartAsync());
+        var fills = stores.ToDictionary(store => store, _ => 0.0);
+        for (var slice = 0; slice < Slices; slice++)
         {
-            var side = (turn + (turn / stores.Length)) % stores.Length;
-            figures[side].Add(await measure(stores[side], turn / stores.Length));
+            foreach (var store in Turns.Order(stores, slice))
+            {
+                fills[store] += await store.FillAsync(slice, Slices);
+            }
         }
 
-        return figures;
+        Report("fill: CPU per key, µs", store => fills[store]);
+        Report("peak memory in the fill, MiB", store => store.MemoryMebibytes("VmHWM"));
+        await ByTurnsAsync("time to restart, ms", store => store.RestartAsync());
+        Report("peak memory in the restart, MiB", store => store.MemoryMebibytes("VmHWM"));
+        await ByTurnsAsync(null, store => store.ReadAtRandomAsync()); // Warms up the caches.
+        await ByTurnsAsync("random read: CPU, µs", store => store.ReadAtRandomAsync());
+        await ByTurnsAsync("first page: CPU, µs", store => store.ReadFirstPagesAsync());
+        await ByTurnsAsync("whole list: CPU per key, µs", store => store.ListAsync());
+        Report("memory at the end, MiB", store => store.MemoryMebibytes("VmRSS"));
+        Report("disk space, MiB", store => store.DiskMebibytes);
+
+        void Report(string row, Func<PodStore, double> read) =>
+            Array.ForEach(stores, store => report(row, store, read(store)));
+
+        async Task ByTurnsAsync(string? row, Func<PodStore, Task<double>> measure)
+        {
+            foreach (var store in stores)
+            {
+                var value = await measure(store);
+                if (row is not null)
+                {
+                    report(row, store, value);
+                }
+            }
+        }
     }
 }

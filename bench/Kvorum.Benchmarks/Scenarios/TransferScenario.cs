@@ -17,35 +17,35 @@ internal static class TransferScenario
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var isLarge = arguments.Text(0, "large") is "large" or "small"
-            ? arguments.Text(0, "large") == "large"
-            : throw new UsageException("Expected 'large' or 'small' as the first argument.");
-        var (keys, rounds) = (arguments.Count(1, isLarge ? 20_000 : 2_000_000), arguments.Count(2, 3));
-        var names = arguments.Text(3, "rocksdb,etcd").Split(',');
-        using var workspace = new Workspace("transfer");
-        var stores = Array.ConvertAll(names, name => new Pair(workspace, name));
-        foreach (var store in stores)
-        {
-            await store.FillAsync(isLarge, keys);
-        }
-
-        var runs = Enumerable.Range(0, rounds).SelectMany(_ => stores)
-            .ToLookup(store => store, store => store.Measure());
-        Console.WriteLine($"""
-            {keys:N0} {(isLarge ? "large" : "small")} values; medians of {rounds} rounds, in seconds.
-
-            | Store | Time | CPU time of both ends | of the sender | of the receiver |
-            |---|--:|--:|--:|--:|
-            """);
-        foreach (var run in runs)
-        {
-            Func<Cost, double>[] columns =
-                [cost => cost.Time, cost => cost.Sender + cost.Receiver, cost => cost.Sender, cost => cost.Receiver];
-            var cells = columns.Select(column => $"{run.Select(column).Median():N2}");
-            Console.WriteLine($"| {run.Key.Name} | {string.Join(" | ", cells)} |");
-        }
-
+        var values = arguments.OneOf(0, "large", "small");
+        var keys = arguments.Count(1, values == "large" ? 20_000 : 2_000_000);
+        var names = arguments.Text(3, "etcd,rocksdb").Split(',');
+        Console.WriteLine(await MeasureAsync(names, arguments.Count(2, 3), (values, keys)));
         return 0;
+    }
+
+    public static async Task<string> MeasureAsync(string[] names, int rounds, params (string Values, int Keys)[] sizes)
+    {
+        var table = new ComparisonTable();
+        foreach (var (values, keys) in sizes)
+        {
+            using var workspace = new Workspace("transfer");
+            var stores = Array.ConvertAll(names, name => new Pair(workspace, name));
+            foreach (var store in stores)
+            {
+                await store.FillAsync(values == "large", keys);
+            }
+
+            foreach (var store in Enumerable.Range(0, rounds).SelectMany(round => Turns.Order(stores, round)))
+            {
+                var (cost, size) = (store.Measure(), $"{keys:N0} {values} values");
+                table.Add("time, s", size, store.Name, cost.Time);
+                table.Add("CPU of both nodes, s", size, store.Name, cost.Sender + cost.Receiver);
+                table.Add("CPU of the sender, s", size, store.Name, cost.Sender);
+            }
+        }
+
+        return table.ToString();
     }
 
     private sealed record Cost(double Time, double Sender, double Receiver);
@@ -53,7 +53,7 @@ internal static class TransferScenario
     private sealed class Pair(Workspace workspace, string name)
     {
         private readonly StoreNode[] _nodes =
-            workspace.CreateNodes(name == Programs.Etcd ? Programs.Etcd : Programs.Built, 2);
+            workspace.CreateNodes(name == Programs.Etcd ? Programs.Etcd : Programs.Published, 2);
 
         private Stopwatch? _sinceLast;
 
@@ -103,7 +103,6 @@ internal static class TransferScenario
             var hasInstalled = Regex.IsMatch(
                 Http.Get($"{Receiver.Url}/metrics"),
                 @"\n(kvorum_snapshots_installed_total|etcd_network_snapshot_receive_success\S*) [1-9]");
-            Console.WriteLine($"{name}: {cost}");
             Receiver.Kill();
             Control($"member remove {Regex.Match(added, @"Member\s+([0-9a-f]+) added").Groups[1].Value}");
             Directory.Delete(Receiver.DataPath, recursive: true);

@@ -8,6 +8,9 @@ internal static class UsedStoreScenario
 {
     private const int KeysUnit = 500;
 
+    /// <summary>In milliseconds.</summary>
+    private const int ShownPauseMin = 250;
+
     public static string[] Stores { get; } = [Programs.Etcd, "memory", "rocksdb"];
 
     public static (string Program, string Flags) CommandOf(string store) =>
@@ -21,20 +24,7 @@ internal static class UsedStoreScenario
             throw new UsageException($"Expected a multiple of {KeysUnit} keys and at least one round.");
         }
 
-        List<(string Store, StepCost Cost)> costs = [];
-        for (var turn = 0; turn < rounds * stores.Length; turn++)
-        {
-            var store = stores[(turn + (turn / stores.Length)) % stores.Length];
-            var (program, flags) = CommandOf(store);
-            using var workspace = new Workspace("used-store");
-            using var life = new StoreLife(workspace.CreateNodes(program, 1)[0], flags, keys, cost =>
-            {
-                costs.Add((store, cost));
-                Console.Error.WriteLine($"{store}: {cost}");
-            });
-            await life.RunAsync();
-        }
-
+        var costs = await LiveAsync(keys, rounds, stores);
         string[] compared = stores.Contains(Programs.Etcd) ? [.. stores.Except([Programs.Etcd])] : [];
         string[] columns =
         [
@@ -49,9 +39,57 @@ internal static class UsedStoreScenario
             Console.WriteLine($"| {step.Key} | {string.Join(" | ", cells)} |");
         }
 
-        return costs.Exists(run => run.Store != Programs.Etcd && (run.Cost.IsLost || run.Cost.Failure is not null))
-            ? 1
-            : 0;
+        return costs.Exists(HasKvorumFailed) ? 1 : 0;
+    }
+
+    /// <summary>A table of CPU time and memory, and one of the steps that pause a store of the last size.</summary>
+    public static async Task<string> MeasureAsync(int rounds, params int[] sizes)
+    {
+        ComparisonTable table = new(), pauses = new();
+        foreach (var keys in sizes)
+        {
+            var (costs, size) = (await LiveAsync(keys, rounds, Stores), $"{keys:N0} keys");
+            if (costs.Find(run => run.Cost.Failure is not null || HasKvorumFailed(run)) is ({ } store, var failed))
+            {
+                throw new IOException($"{store}, {size}: {failed}");
+            }
+
+            costs.ForEach(run => table.Add($"`{run.Cost.Step}`", size, run.Store, run.Cost.Cpu));
+            foreach (var life in costs.Chunk(costs.Count / rounds / Stores.Length))
+            {
+                table.Add("most memory after a step, MiB", size, life[0].Store, life.Max(run => run.Cost.Mebibytes));
+            }
+
+            var pausing = costs.GroupBy(run => run.Cost.Step).Where(step => keys == sizes[^1] && step
+                .GroupBy(run => run.Store, run => run.Cost.Pause).Any(own => own.Median() >= ShownPauseMin));
+            foreach (var run in pausing.SelectMany(step => step))
+            {
+                pauses.Add($"pause in `{run.Cost.Step}`, ms", size, run.Store, run.Cost.Pause);
+            }
+        }
+
+        return $"{table}\n\n{pauses}";
+    }
+
+    private static bool HasKvorumFailed((string Store, StepCost Cost) run) =>
+        run.Store != Programs.Etcd && (run.Cost.IsLost || run.Cost.Failure is not null);
+
+    private static async Task<List<(string Store, StepCost Cost)>> LiveAsync(int keys, int rounds, string[] stores)
+    {
+        List<(string Store, StepCost Cost)> costs = [];
+        foreach (var store in Enumerable.Range(0, rounds).SelectMany(round => Turns.Order(stores, round)))
+        {
+            var (program, flags) = CommandOf(store);
+            using var workspace = new Workspace("used-store");
+            using var life = new StoreLife(workspace.CreateNodes(program, 1)[0], flags, keys, cost =>
+            {
+                costs.Add((store, cost));
+                Console.Error.WriteLine($"{store}: {cost}");
+            });
+            await life.RunAsync();
+        }
+
+        return costs;
     }
 
     /// <summary>Medians of the rounds, but the longest pause.</summary>
