@@ -120,7 +120,7 @@ public sealed class LabCommandTests(LabCluster cluster) : IClassFixture<LabClust
     {
         var (code, _, errors) = await cluster.TryAsync("end", "");
         Assert.Equal(1, code);
-        Assert.StartsWith("kvorum: Path: expected", errors, StringComparison.Ordinal);
+        Assert.StartsWith("Path: expected", errors, StringComparison.Ordinal);
     }
 
     [Fact]
