@@ -88,8 +88,12 @@ public sealed class LargeStoreTests
         learner.Start();
         await Wait.UntilAsync("the end of the same transfer", Limit, () =>
         {
+            // Once the transfer's note is gone, the node writes a snapshot without a body under the same name.
             partial.Refresh();
-            Assert.True(!partial.Exists || partial.Length >= receivedBytes, "The transfer began again.");
+            Assert.True(
+                !partial.Exists || partial.Length >= receivedBytes
+                    || !File.Exists(Path.ChangeExtension(partial.FullName, ".meta")),
+                "The transfer began again.");
             return learner.Log.Contains("Replaced the engine's files", StringComparison.Ordinal);
         });
         var installed = Regex.Match(learner.Log, $@"engine's files with the leader's at \d+/{index}: (\d+) bytes");

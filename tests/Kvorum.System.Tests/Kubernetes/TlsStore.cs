@@ -17,6 +17,7 @@ internal sealed class TlsStore : IDisposable
     /// <param name="flags">More flags of every node.</param>
     public TlsStore(params string[] flags)
     {
+        ClusterLimitAttribute.Enter();
         _flags = flags;
         var client = _authority.Issue("kube-apiserver-etcd-client", purposes: TestCertificates.ForClients);
         Urls = [.. Enumerable.Range(0, 3).Select(node => $"https://127.0.0.1:{_firstPort + node}")];
