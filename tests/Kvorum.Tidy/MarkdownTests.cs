@@ -22,6 +22,16 @@ public sealed partial class MarkdownTests
             Link().Matches(Repository.Read(path)), link => ServedPage().IsMatch(link.Groups[1].Value)));
 
     [Fact]
+    public void The_readme_repeats_rows_of_the_benchmarks_unchanged()
+    {
+        var rows = Repository.Read("README.md").Split("\n## Performance\n")[1].Split("\n## ")[0].Split('\n')
+            .Where(line => line.StartsWith('|')).ToList();
+
+        Assert.NotEmpty(rows);
+        Assert.All(rows, row => Assert.Contains(row, Repository.Read("docs/benchmarks.md").Split('\n')));
+    }
+
+    [Fact]
     public void Every_document_has_exactly_one_title_and_begins_with_it()
     {
         var findings = new List<string>();
