@@ -9,8 +9,13 @@ internal sealed class Arguments(string[] values)
 
     public string Text(int index, string fallback) => values.ElementAtOrDefault(index) ?? fallback;
 
-    public int Count(int index, int fallback) =>
-        index < values.Length ? int.Parse(values[index], NumberStyles.AllowThousands, null) : fallback;
+    /// <summary>A whole number of at least <paramref name="min"/>. The fallback itself is always allowed.</summary>
+    public int Count(int index, int fallback, int min = 1) =>
+        index >= values.Length ? fallback
+        : int.TryParse(values[index], NumberStyles.AllowThousands, CultureInfo.InvariantCulture, out var count)
+            && count >= Math.Min(min, fallback) ? count
+        : throw new UsageException($"Expected a whole number of at least {Math.Min(min, fallback)} as argument "
+            + $"{index + 1}, found '{values[index]}'.");
 
     public TimeSpan Seconds(int index, double fallback) =>
         TimeSpan.FromSeconds(index < values.Length ? double.Parse(values[index], null) : fallback);

@@ -17,7 +17,7 @@ internal sealed class QueueScenario(StoreNode node, int items)
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var (backlog, items) = (arguments.Count(0, 10_000), arguments.Count(1, 1_000));
+        var (backlog, items) = (arguments.Count(0, 10_000, min: 0), arguments.Count(1, 1_000));
         var isMet = true;
         Console.WriteLine("| Engine | Backlog | Consumers | CPU per item (µs) | Bytes per item | Growth of both |");
         Console.WriteLine("|---|--:|--:|--:|--:|--:|");

@@ -23,7 +23,7 @@ internal static class QuotaRatesScenario
             new("no quotas", Programs.Built, HasQuotas: false), new("1,000 quotas", Programs.Built, HasQuotas: true),
         ];
         List<(double Rate, double Cpu)[][]> rounds = [];
-        while (rounds.Count < Math.Max(1, arguments.Count(0, 6)))
+        while (rounds.Count < arguments.Count(0, 6))
         {
             rounds.Add(await RoundAsync(sides, arguments.Seconds(1, 13)));
         }

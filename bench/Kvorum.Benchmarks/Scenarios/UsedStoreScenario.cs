@@ -19,9 +19,9 @@ internal static class UsedStoreScenario
     public static async Task<int> RunAsync(Arguments arguments)
     {
         var (keys, rounds, stores) = (arguments.Count(0, 50_000), arguments.Count(1, 1), arguments.Names(2, Stores));
-        if (keys <= 0 || keys % KeysUnit != 0 || rounds <= 0)
+        if (keys % KeysUnit != 0)
         {
-            throw new UsageException($"Expected a multiple of {KeysUnit} keys and at least one round.");
+            throw new UsageException($"Expected a multiple of {KeysUnit} keys.");
         }
 
         var costs = await LiveAsync(keys, rounds, stores);
