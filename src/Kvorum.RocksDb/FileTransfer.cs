@@ -58,11 +58,13 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
             Switch.Prepare();
         }
-        catch (EngineCorruptException e) when (Status.TextOf(e) is { } text)
+        catch (Exception e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
         {
-            // The usual advice is for a node whose own files are corrupt.
+            // The usual advice is for a failure of the node's own files.
             DropReceived();
-            throw new EngineCorruptException($"The received files are corrupt: {text}. Check the disks of both nodes.");
+            throw e is EngineCorruptException
+                ? new EngineCorruptException($"The received files are corrupt: {text}. Check the disks of both nodes.")
+                : new IOException($"RocksDB cannot use the received files: {text}.");
         }
         catch (Exception e) when (IsRefusal(e))
         {

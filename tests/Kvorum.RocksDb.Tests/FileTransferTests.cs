@@ -151,6 +151,21 @@ public sealed class FileTransferTests : IDisposable
     }
 
     [Fact]
+    public void Received_files_that_vanish_are_refused_without_advice_to_move_the_nodes_own()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows does not delete open files.");
+        using TestMachine sender = With("new", Open(1)), receiver = With("old", Open(2));
+        var files = TestMachine.Source(Send(sender), chunk: 10_000);
+
+        var error = Assert.Throws<IOException>(() => ((IFileEngine)receiver.Engine).ReceiveFiles(
+            files, _ => Directory.Delete(Directory.GetDirectories(PathOf(2)).Single(), recursive: true)));
+
+        Assert.Contains("No such file", error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("directory away", error.Message, StringComparison.Ordinal);
+        Assert.Equal("old", receiver.Get("key"));
+    }
+
+    [Fact]
     public void Files_that_have_lost_a_key_are_refused()
     {
         using (var lossy = With("new", new TestMachine(engine: RocksEngine.Open(PathOf(1), TestDirectory.Options))))
