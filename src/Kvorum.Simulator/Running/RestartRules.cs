@@ -11,15 +11,18 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
 
     public SimNode[] Nodes { get; set; } = [];
 
-    /// <summary>A node without entries is blank, which the server treats like an outdated one.</summary>
+    /// <summary>
+    /// A node without entries is blank, which the server treats like an outdated one. An older copy of a directory, or
+    /// a log whose end was lost without a trace, cannot know what the node showed later.
+    /// </summary>
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
-        _applied[node] = raft.LastEntry.Term == Term.Zero ? LogIndex.Zero : _applied[node];
+        var hasLostData = raft.LastEntry.Term == Term.Zero || Nodes[node - 1].IsTailInDoubt;
+        _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
         _mustReach[node] = _applied[node];
         marks.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
     }
 
-    /// <summary>An older copy of the directory cannot know what the node showed later.</summary>
     public override void Lost(int node, Fault fault) => _applied[node] = _mustReach[node] = LogIndex.Zero;
 
     public override void Applied(
