@@ -118,7 +118,7 @@ public sealed class FullMemoryTests : IDisposable
         var cluster = new Cluster(3, dataDirOf: null,
         [
             $"--engine={engine}", "--election-timeout=5s", $"--cert-file={files.CertificatePath}",
-            $"--key-file={files.KeyPath}",
+            $"--key-file={files.KeyPath}", IdleClient.NoPings,
         ]);
         foreach (var node in cluster.Nodes)
         {

@@ -27,7 +27,8 @@ public sealed class IdleClientTests
     public async Task The_node_serves_them_all_and_survives_when(string trouble)
     {
         var heapBytes = (long)Size.ContainerMiB * MiB * 3 / 4;
-        using var cluster = Cluster.Start(1, new() { ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}" });
+        using var cluster = Cluster.Start(
+            1, new() { ["DOTNET_GCHeapHardLimit"] = $"0x{heapBytes:x}" }, IdleClient.NoPings);
         var node = await cluster.LeaderAsync();
         using var admin = new KvorumClient(
             new KvorumClientOptions { Endpoints = [new Uri(node.ClientUrl)], Timeout = Wait.Usual });

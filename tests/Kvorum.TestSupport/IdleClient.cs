@@ -14,6 +14,9 @@ public sealed class IdleClient : IDisposable
     /// <summary>The key that every client watches.</summary>
     public const string Key = "k";
 
+    /// <summary>A node needs this flag, or it closes the connection after five minutes: no ping is answered.</summary>
+    public const string NoPings = "--grpc-keepalive-interval=0";
+
     private const byte Data = 0, Headers = 1, Reset = 3, Settings = 4, WindowUpdate = 8;
     private const byte EndStream = 1, Ack = 1, EndHeaders = 4;
     private const int WatchStream = 1, RenewalStream = 3;

@@ -39,7 +39,7 @@ internal static class IdleClientsScenario
         workspace.Variables["DOTNET_GCHeapHardLimit"] = "0x30000000";
         var node = workspace.CreateNodes(Programs.Built, 1)[0];
         node.ExtraUrl = isSecure ? $"https://127.0.0.1:{FreePorts.Block(1)}" : null;
-        node.Start(isSecure ? "--auto-tls" : "");
+        node.Start(isSecure ? $"{IdleClient.NoPings} --auto-tls" : IdleClient.NoPings);
         node.WaitUntilHealthy();
         using var admin = new KvorumClient(node.Url);
         var leases = new long[count];
