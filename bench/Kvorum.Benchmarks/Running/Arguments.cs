@@ -9,16 +9,17 @@ internal sealed class Arguments(string[] values)
 
     public string Text(int index, string fallback) => values.ElementAtOrDefault(index) ?? fallback;
 
-    /// <summary>A whole number of at least <paramref name="min"/>. The fallback itself is always allowed.</summary>
     public int Count(int index, int fallback, int min = 1) =>
         index >= values.Length ? fallback
-        : int.TryParse(values[index], NumberStyles.AllowThousands, CultureInfo.InvariantCulture, out var count)
-            && count >= Math.Min(min, fallback) ? count
-        : throw new UsageException($"Expected a whole number of at least {Math.Min(min, fallback)} as argument "
-            + $"{index + 1}, found '{values[index]}'.");
+        : int.TryParse(values[index], NumberStyles.AllowThousands, null, out var count) && count >= min ? count
+        : throw Unexpected(index, $"a whole number of at least {min}");
 
-    public TimeSpan Seconds(int index, double fallback) =>
-        TimeSpan.FromSeconds(index < values.Length ? double.Parse(values[index], null) : fallback);
+    public double Number(int index, double fallback) =>
+        index >= values.Length ? fallback
+        : double.TryParse(values[index], null, out var number) && double.IsFinite(number) && number > 0 ? number
+        : throw Unexpected(index, "a number above 0");
+
+    public TimeSpan Seconds(int index, double fallback) => TimeSpan.FromSeconds(Number(index, fallback));
 
     /// <summary>By default the first of the choices.</summary>
     public string OneOf(int index, params string[] choices) =>
@@ -38,6 +39,9 @@ internal sealed class Arguments(string[] values)
     public string Program(int index) => index < values.Length && File.Exists(values[index])
         ? Path.GetFullPath(values[index])
         : throw new UsageException($"Expected the path of a program as argument {index + 1}.");
+
+    private UsageException Unexpected(int index, string expected) =>
+        new($"Expected {expected} as argument {index + 1}, found '{values[index]}'.");
 }
 
 /// <summary>Ends the run with its message and exit code 2.</summary>

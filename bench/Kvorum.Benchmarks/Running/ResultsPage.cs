@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+
 namespace Kvorum.Benchmarks;
 
 /// <summary>The benchmarks page, whose tables stand between markers.</summary>
@@ -7,6 +9,9 @@ internal sealed class ResultsPage
 
     private readonly string _path = File.Exists(DefaultPath) ? DefaultPath : throw new UsageException(
         $"Expected {DefaultPath} with the markers of the table: run this in the repository's root.");
+
+    public static string Machine => $"The machine has {Environment.ProcessorCount} cores "
+        + $"({Regex.Match(File.ReadAllText("/proc/cpuinfo"), @"model name\s*: (.*)").Groups[1].Value}).";
 
     public void Replace(string marker, string table)
     {

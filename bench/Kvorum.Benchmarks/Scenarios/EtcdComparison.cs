@@ -49,8 +49,7 @@ internal static class EtcdComparison
         Programs.Run("etcdctl", "version");
         Programs.Run("benchmark", "--help");
         var etcd = Regex.Match(Programs.Run(Programs.Etcd, "--version"), @"Version: (\S+)").Groups[1].Value;
-        var processor = Regex.Match(File.ReadAllText("/proc/cpuinfo"), @"model name\s*: (.*)").Groups[1].Value;
         return $"Kvorum {Programs.Run(Programs.Published, "version").Trim()} and etcd {etcd}, medians of {rounds} "
-            + $"rounds.\nThe machine has {Environment.ProcessorCount} cores ({processor}).";
+            + $"rounds.\n{ResultsPage.Machine}";
     }
 }

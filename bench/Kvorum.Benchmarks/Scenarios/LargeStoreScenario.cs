@@ -41,7 +41,7 @@ internal sealed class LargeStoreScenario : IDisposable
     public static async Task<int> RunAsync(Arguments arguments)
     {
         var page = new ResultsPage();
-        var gigabytes = double.Parse(arguments.Text(0, "30"), null);
+        var gigabytes = arguments.Number(0, 30);
         using var run = new LargeStoreScenario((long)(gigabytes * 1e9));
         if (!run.Fits("fill", 0.5))
         {
@@ -49,7 +49,7 @@ internal sealed class LargeStoreScenario : IDisposable
         }
 
         await run.FillAsync();
-        await (run.Fits("learner", 0.9) ? run.CatchUpAsync() : Task.CompletedTask);
+        await (run.Fits("learner", 1.1) ? run.CatchUpAsync() : Task.CompletedTask);
         var hasBackup = run.Fits("backup", 1.5);
         if (hasBackup)
         {
@@ -67,6 +67,9 @@ internal sealed class LargeStoreScenario : IDisposable
         }
 
         var table = $"""
+            Kvorum {Programs.Run(Programs.Built, "version").Trim()}, one run.
+            {ResultsPage.Machine}
+
             | {gigabytes} GB in {run._keys:N0} keys | Result |
             | --- | --- |
             {string.Join('\n', run._rows)}
@@ -132,7 +135,7 @@ internal sealed class LargeStoreScenario : IDisposable
         var clock = Stopwatch.StartNew();
         learner.Start(join);
         var isInterrupted = false;
-        for (; AppliedIndex(learner) < target; await Task.Delay(isInterrupted ? 100 : 20))
+        for (; IsBehind(); await Task.Delay(isInterrupted ? 100 : 20))
         {
             var (sent, received) = (FileBytes(Node, "engine", "*.sst"), FileBytes(learner, "snap", "*.tmp"));
             if (!isInterrupted && received > sent / 2)
@@ -147,7 +150,7 @@ internal sealed class LargeStoreScenario : IDisposable
 
         await caughtUp.CancelAsync();
         await writes;
-        for (target = AppliedIndex(Node); AppliedIndex(learner) < target;)
+        for (target = AppliedIndex(Node); IsBehind();)
         {
             await Task.Delay(100);
         }
@@ -158,6 +161,10 @@ internal sealed class LargeStoreScenario : IDisposable
         learner.Kill();
         Command($"member remove {learner.Name}");
         Directory.Delete(learner.DataPath, recursive: true);
+
+        bool IsBehind() => clock.Elapsed.TotalHours < 2
+            ? AppliedIndex(learner) < target
+            : throw new TimeoutException("The learner has not caught up in two hours.");
     }
 
     /// <summary>The first round of writes brings RocksDB's merges back to their steady state.</summary>

@@ -37,7 +37,7 @@ internal sealed class PlacementScenario(string name, StoreNode[] nodes)
             throw new UsageException($"Expected cases among {known}, found {arguments.Values[0]}.");
         }
 
-        int? firstPort = arguments.Count(2, 0) is > 0 and var port ? port : null;
+        int? firstPort = arguments.Count(2, 0, min: 0) is > 0 and var port ? port : null;
         Console.WriteLine(
             "| 50 ms slower | p99 before | first 3 s | after 10 s | recovered in | elections | failed writes |");
         Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: |");
