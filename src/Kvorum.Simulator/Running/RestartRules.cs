@@ -17,12 +17,14 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
     /// </summary>
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
-        var hasLostData = raft.LastEntry.Term == Term.Zero || Nodes[node - 1].IsTailInDoubt;
+        var hasLostData = raft.LastEntry.Term == Term.Zero
+            || Nodes[node - 1] is { IsTailInDoubt: true, IsDamaged: true };
         _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
         _mustReach[node] = _applied[node];
         marks.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
     }
 
+    /// <summary>The disks of a majority were wiped or damaged.</summary>
     public override void Lost(int node, Fault fault) => _applied[node] = _mustReach[node] = LogIndex.Zero;
 
     public override void Applied(
