@@ -23,7 +23,7 @@ internal static class ThinLinksScenario
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var (kvorum, etcd, rate) = (arguments.Program(0), arguments.Program(1), arguments.Text(3, "40"));
+        var (kvorum, etcd, rate) = (arguments.Program(0), arguments.Program(1), arguments.Number(3, 40));
         if (NetworkInterface.GetAllNetworkInterfaces().Any(device => device.OperationalStatus is OperationalStatus.Up))
         {
             throw new UsageException("It changes the network and mounts /run, so it runs only under 'unshare -rnm'.");
