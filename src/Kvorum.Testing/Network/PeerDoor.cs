@@ -38,8 +38,8 @@ internal sealed class PeerDoor : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync().ConfigureAwait(false);
+        await _accepting.ConfigureAwait(false); // First: accepting on a stopped listener throws.
         _listener.Dispose();
-        await _accepting.ConfigureAwait(false);
         await Task.WhenAll(_passing.Keys).ConfigureAwait(false);
         _stop.Dispose();
     }
