@@ -43,28 +43,41 @@ public sealed class MarkerTests : IDisposable
         Assert.Null(ChangeIndexTests.Changes(script, from: 1));
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Many_markers_are_removed_without_further_writes(bool isRestarted)
+    [Fact]
+    public void Many_markers_are_removed_without_further_writes()
     {
-        var script = Open();
+        using var script = Open();
         Delete(script, 2 * Many);
-        if (isRestarted)
+
+        AssertOneMergeRemovesMarkers(script);
+    }
+
+    [Fact]
+    public void Markers_from_before_a_restart_are_removed_once_they_are_many_for_the_size_of_the_store()
+    {
+        using (var before = Open())
         {
-            script.Dispose();
-            script = Open();
+            before.Put("other", new string('v', 10 * Many * SpaceReclaimer.BytesPerMarker));
+            Delete(before, 2 * Many);
+            before.Compact(before.Revision);
+            Assert.InRange(MarkersPassed(before), 2 * Many, long.MaxValue);
+            before.Engine.Compact(before.Delete("other"));
+            before.Publish();
         }
 
-        using (script)
-        {
-            script.Maintain();
+        using var script = Open();
 
-            Assert.True(SpinWait.SpinUntil(() => !((RocksEngine)script.Engine).IsMerging, Wait.Usual));
-            Assert.Equal(0, MarkersPassed(script));
-            script.Maintain();
-            Assert.False(((RocksEngine)script.Engine).IsMerging);
-        }
+        AssertOneMergeRemovesMarkers(script);
+    }
+
+    private static void AssertOneMergeRemovesMarkers(EngineScript script)
+    {
+        script.Maintain();
+
+        Assert.True(SpinWait.SpinUntil(() => !((RocksEngine)script.Engine).IsMerging, Wait.Usual));
+        Assert.Equal(0, MarkersPassed(script));
+        script.Maintain();
+        Assert.False(((RocksEngine)script.Engine).IsMerging);
     }
 
     /// <summary>Every tenth key stays, so no run is long enough for a scan to remember it.</summary>
