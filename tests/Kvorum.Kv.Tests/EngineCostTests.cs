@@ -14,6 +14,11 @@ public abstract class EngineCostTests
     /// <summary>And so many for each key or change that it returns or writes.</summary>
     private const int StepsPerItemMax = 16;
 
+    /// <summary>A range of up to so many keys is counted again for every page.</summary>
+    private const int RecountedKeysMax = 511;
+
+    private const int StepsPerRecountedKeyMax = 4;
+
     public static TheoryData<int, int> SeedsAndSizes => new MatrixTheoryData<int, int>(
         Enumerable.Range(1, TestSupport.Campaign.Size(sample: 2, full: 10)), [400, 4_000]);
 
@@ -228,17 +233,17 @@ public abstract class EngineCostTests
         /// <summary>The first read of a range may pass its deleted keys, and count it.</summary>
         private void Read(string name, RangeQuery query)
         {
-            var isPage = query.Limit == Page;
-            _ = isPage ? _test.Query(query) : null;
-            Check($"{name} at {query.AtRevision}", isPage ? Page : 1, () => _test.Query(query));
+            var first = query.Limit == Page ? _test.Query(query) : null;
+            var recounted = first is { Count: <= RecountedKeysMax } && !query.SkipsCount ? first.Count : 0;
+            Check($"{name} at {query.AtRevision}", first is null ? 1 : Page, () => _test.Query(query), recounted);
         }
 
-        private void Check(string name, long items, Action operation)
+        private void Check(string name, long items, Action operation, long recounted = 0)
         {
             var before = _tests.Steps(_test.Engine);
             operation();
             var steps = _tests.Steps(_test.Engine) - before;
-            if (steps > StepsMax + (StepsPerItemMax * items))
+            if (steps > StepsMax + (StepsPerItemMax * items) + (StepsPerRecountedKeyMax * recounted))
             {
                 Excesses.Add($"after {_lastStep}: {name} took {steps} steps for {items} items");
             }
