@@ -26,11 +26,10 @@ public sealed class FullDiskTests
                     Assert.Equal(full, await cluster.LeaderAsync());
                 }
 
-                var load = Load.Start(cluster, valueBytes: 4096);
-                await load.MoreAsync(100);
-
-                load.ExpectFullDisk(full);
+                // RocksDB stops if the disk fills up during a flush. So the load starts afterwards, and what fits into
+                // the log's reserved space does not fill a write buffer.
                 disk.Fill();
+                var load = Load.Start(cluster, valueBytes: 4096, fullNode: full);
                 await Wait.UntilAsync(
                     "the node to tell that its disk is full", Wait.Usual,
                     () => full.Log.Contains("disk is full", StringComparison.OrdinalIgnoreCase));
@@ -43,6 +42,6 @@ public sealed class FullDiskTests
                 await StoreCheck.HoldsAsync(cluster, load);
             },
             name => name == "n1" ? Path.Combine(disk.Path, name) : directory.At(name),
-            "--wal-segment-bytes", "256KiB");
+            "--wal-segment-bytes", "256KiB", "--engine-buffer-bytes", "4MiB");
     }
 }

@@ -27,14 +27,14 @@ public sealed class Load
     private readonly Cluster _cluster;
     private readonly string _value;
     private readonly string _run = Guid.NewGuid().ToString("N")[..8];
+    private readonly ClusterNode? _fullNode;
     private readonly Task[] _writers;
     private long _acknowledgedCount;
     private volatile bool _isStopping;
-    private volatile ClusterNode? _fullNode;
 
-    private Load(Cluster cluster, int writers, int valueBytes)
+    private Load(Cluster cluster, int writers, int valueBytes, ClusterNode? fullNode)
     {
-        _cluster = cluster;
+        (_cluster, _fullNode) = (cluster, fullNode);
         _value = new string('v', valueBytes);
         _writers = [.. Enumerable.Range(0, writers).Select(writer => Task.Run(() => WriteAsync(writer)))];
     }
@@ -54,8 +54,10 @@ public sealed class Load
     public long AcknowledgedCount => Interlocked.Read(ref _acknowledgedCount);
 
     /// <param name="valueBytes">Padding of each value, beside what makes it unique.</param>
-    public static Load Start(Cluster cluster, int writers = WritersDefault, int valueBytes = 32) =>
-        new(cluster, writers, valueBytes);
+    /// <param name="fullNode">Its disk is full, so it may refuse writes until it has handed over.</param>
+    public static Load Start(
+        Cluster cluster, int writers = WritersDefault, int valueBytes = 32, ClusterNode? fullNode = null) =>
+        new(cluster, writers, valueBytes, fullNode);
 
     /// <summary>Waits until <paramref name="count"/> more writes than now are acknowledged.</summary>
     public Task MoreAsync(long count, TimeSpan? limit = null)
@@ -64,9 +66,6 @@ public sealed class Load
         return Wait.UntilAsync(
             $"{count} more acknowledged writes", limit ?? Wait.Usual, () => AcknowledgedCount >= goal);
     }
-
-    /// <summary>As a leader, that node may refuse writes until it has handed over; writers then try another.</summary>
-    public void ExpectFullDisk(ClusterNode node) => _fullNode = node;
 
     /// <summary>Ends the load; a write without an answer stays unknown: it may be in the store or not.</summary>
     public async Task StopAsync()
