@@ -53,7 +53,8 @@ public sealed class ReleasedValueTests
                 Compare([.. samples, .. GetOnlyLeaves()], options: null);
             }
 
-            Assert.All(Options, options => Compare(Campaign.IsLong ? samples : Leaves(), options));
+            var chosen = Campaign.IsLong ? samples : Leaves();
+            Assert.All(Options, options => Compare([.. chosen.Where(sample => !sample.IsOmittedBy(options))], options));
         }
         finally
         {
@@ -64,7 +65,9 @@ public sealed class ReleasedValueTests
         {
             var correct = 0;
             Assert.All(all, sample => correct += sample.Compare(library, options) ? 1 : 0);
-            Assert.InRange(correct, all.Length / 3, all.Length);
+
+            // Release 0.3 stores no fields, and loses the private setters of wrappers if it ignores them.
+            Assert.InRange(correct, all.Length / (Campaign.IsLong && options is not null ? 4 : 3), all.Length);
         }
     }
 
@@ -112,12 +115,16 @@ public sealed class ReleasedValueTests
         Of(() => new ValueOptionTests.Search(), one => $"{one.Best} {one.Kind}"),
         Of(() => new ValueMarkTests.Timed { Timeout = TimeSpan.FromHours(1) }, one => $"{one.Timeout}"),
         Of<ValueOptionTests.IAnimal>(() => new ValueOptionTests.Dog()),
+        Of(() => Once().Select(ValueOptionTests.IAnimal (_) => new ValueOptionTests.Dog()), all => $"{all.Count()}"),
         Of(Family, tree => tree.Children[0].Name),
         Of(ValueMarkTests.Settable.Filled),
         Of(() => new Exposed { Names = Once() }, one => string.Join(',', one.Names)),
         Of(() => new Sketch(), sketch => $"{sketch.Shapes[0]}"), Of(() => new Survey(), one => $"{one.Range.Min}"),
         Of(() => new Journal().With(DateTimeOffset.UnixEpoch), journal => $"{journal.Entries.Count}"),
         Of(() => new Drawing(), one => $"{one.Shape}"), Of(() => new Album(), album => $"{album.Shapes[0]}"),
+        Of(() => (Summer.ToLocalTime(), (Summer.ToLocalTime(), 1)), nested => $"{nested.Item2.Item1:O}"),
+        Of(() => new Holder<JsonObject> { Property = [] }, holder => $"{holder.Property}"),
+        Of(() => new Holder<byte[]> { Property = [1] }, holder => $"{holder.Property[0]}"),
     ];
 
     /// <summary>The other options tell the serializer to omit their properties, or forbid populating them.</summary>
@@ -139,6 +146,10 @@ public sealed class ReleasedValueTests
 
     private abstract class Sample
     {
+        /// <summary>A <see cref="Tuple"/> has only read-only properties.</summary>
+        public bool IsOmittedBy(JsonSerializerOptions options) =>
+            options.IgnoreReadOnlyProperties && $"{this}".Contains("System.Tuple`", StringComparison.Ordinal);
+
         public abstract Sample Wrap(int wrapper);
 
         /// <returns>Whether the release reads the value back.</returns>

@@ -61,9 +61,10 @@ internal sealed class ExactJson<T>
     {
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
-        if (isMember)
+        if (isMember && recording.HasUncutFields)
         {
-            recording.CompletePlain(value, _given);
+            // A sequence in the value may be enumerable only once.
+            recording.CompletePlain(FindEqualCopy(recording.Whole, writer) is T equal ? equal : value, _given);
         }
 
         var copy = recording.Plain == recording.Whole ? null : JsonContracts.Try(
@@ -74,6 +75,12 @@ internal sealed class ExactJson<T>
                 $"A value of type {typeof(T)} would not be read back as it is, so it was not stored: {loss}", parameter)
             : (json, recording);
     }
+
+    /// <summary>Reads the JSON; null unless the result is written the same again.</summary>
+    private object? FindEqualCopy(byte[] json, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
+        Read(json) is { } copy && JsonRecording.Of(copy, writer, isCopy: true).Whole.AsSpan().SequenceEqual(json)
+            ? copy
+            : null);
 
     private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer)
     {

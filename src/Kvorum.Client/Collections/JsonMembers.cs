@@ -19,12 +19,16 @@ internal static class JsonMembers
     {
         var known = given.TypeInfoResolver?.GetTypeInfo(type.Type, given)?.Properties ?? type.Properties;
         return [.. type.Properties.Where(member => known.FirstOrDefault(one => one.Name == member.Name) is not { } own
-            || (given.IgnoreReadOnlyProperties && IsReadOnly(own) && !IsReadOnly(member)))];
+            || (given.IgnoreReadOnlyProperties && IsReadOnly(own, given) && member.Set is not null))];
     }
 
-    /// <summary>Whether the options that ignore read-only members apply to it. They spare collections.</summary>
-    public static bool IsReadOnly(JsonPropertyInfo member) => member.Set is null
-        && (member.PropertyType == typeof(string) || !member.PropertyType.IsAssignableTo(typeof(IEnumerable)));
+    /// <summary>
+    /// Whether the options that ignore read-only members apply to it. They spare collections, except those that a
+    /// converter writes as one value, such as bytes and JSON nodes.
+    /// </summary>
+    public static bool IsReadOnly(JsonPropertyInfo member, JsonSerializerOptions given) => member.Set is null
+        && (member.CustomConverter is not null || JsonContracts.Try(() => given.GetTypeInfo(member.PropertyType))
+            is not { Kind: JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary });
 
     /// <summary>Whether it is marked as not serialized.</summary>
     public static bool IsMarked(JsonTypeInfo type, JsonPropertyInfo member) =>

@@ -27,12 +27,12 @@ internal sealed partial class JsonRecording
     public byte[] Plain { get; private set; } = [];
 
     /// <summary>A converter wrote fields to a buffer of its own, so their offsets are unknown.</summary>
-    private bool HasUncutFields => _fields.Count < _fieldCount;
+    public bool HasUncutFields => _fields.Count < _fieldCount;
 
-    /// <summary>Serializes the value again, without fields, if they could not be cut out.</summary>
+    /// <summary>Serializes the value again, without the fields that could not be cut out.</summary>
     public void CompletePlain<T>(T value, JsonTypeInfo<T> given)
     {
-        if (HasUncutFields && JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given)) is { } plain)
+        if (JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given)) is { } plain)
         {
             Plain = plain.AsSpan().SequenceEqual(Whole) ? Whole : plain;
         }
@@ -52,6 +52,7 @@ internal sealed partial class JsonRecording
     private static void Guard(JsonTypeInfo type, JsonPropertyInfo field, JsonSerializerOptions given)
     {
         var (options, own, none) = (type.Options, field.ShouldSerialize, JsonMembers.DefaultOf(field.PropertyType));
+        var isIgnored = options.IgnoreReadOnlyFields && JsonMembers.IsReadOnly(field, given);
         var hasConverter = field.CustomConverter is not null
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
 
@@ -71,7 +72,7 @@ internal sealed partial class JsonRecording
                 || ((hasConverter || !IsBehaviour(value)) && (!isApart || now.TryWrite(field, value))));
 
         // ShouldSerialize overrides these options.
-        bool IsWanted(object? value) => !(options.IgnoreReadOnlyFields && JsonMembers.IsReadOnly(field))
+        bool IsWanted(object? value) => !isIgnored
             && (options.DefaultIgnoreCondition is JsonIgnoreCondition.Never
                 || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
     }
@@ -132,16 +133,17 @@ internal sealed partial class JsonRecording
         }
     }
 
+    /// <summary>Only the indentation may change: the bytes identify a set's member, escapes included.</summary>
     private void Insert(Utf8JsonWriter writer)
     {
-        if (!writer.Options.Indented)
+        if (writer.Options.Indented && Encoding.UTF8.GetString(_field ?? []).Split('\n') is [_, var second, ..] lines)
         {
-            writer.WriteRawValue(_field, skipInputValidation: true);
+            var indent = string.Concat(Enumerable.Repeat(second[..^second.TrimStart().Length], writer.CurrentDepth));
+            writer.WriteRawValue(string.Join($"\n{indent}", lines), skipInputValidation: true);
             return;
         }
 
-        using var field = JsonDocument.Parse(_field, new() { MaxDepth = int.MaxValue });
-        field.WriteTo(writer);
+        writer.WriteRawValue(_field, skipInputValidation: true);
     }
 
     private byte[] CutFields()
