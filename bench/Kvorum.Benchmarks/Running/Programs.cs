@@ -29,8 +29,11 @@ internal static class Programs
         return process.ExitCode == 0 ? output : throw new IOException($"{program} {arguments}: {errors.Result}");
     }
 
-    public static Process Start(ProcessStartInfo start) =>
-        Process.Start(start) ?? throw new IOException($"{start.FileName} did not start.");
+    public static Process Start(ProcessStartInfo start)
+    {
+        start.Environment.Remove("KVORUM_BINARY"); // A node would warn of an unknown setting.
+        return Process.Start(start) ?? throw new IOException($"{start.FileName} did not start.");
+    }
 
     /// <summary>Sends Linux's SIGSTOP or SIGCONT.</summary>
     public static void SetPaused(this Process process, bool isPaused) => _ = Signal(process.Id, isPaused ? 19 : 18);

@@ -17,7 +17,7 @@ internal static class IdleClientsScenario
 
     public static async Task<int> RunAsync(Arguments arguments)
     {
-        var isSecure = arguments.Text(0, "plain") == "tls";
+        var isSecure = arguments.OneOf(0, "plain", "tls") == "tls";
         int[] counts = arguments.Values.Length > 1
             ? [.. Enumerable.Range(1, arguments.Values.Length - 1).Select(index => arguments.Count(index, 0))]
             : [1_000, 10_000];

@@ -134,27 +134,24 @@ internal sealed class LargeStoreScenario : IDisposable
         });
         var clock = Stopwatch.StartNew();
         learner.Start(join);
-        var isInterrupted = false;
-        for (; IsBehind(); await Task.Delay(isInterrupted ? 100 : 20))
+        var sent = FileBytes(Node, "engine", "*.sst");
+
+        // A request for the status may wait until the transfer has ended, so it must not delay the look at the file.
+        var catchingUp = Task.Run(() => WaitAsync(() => AppliedIndex(learner) >= target, milliseconds: 100));
+        await WaitAsync(() => Received() > sent / 2 || catchingUp.IsCompleted, milliseconds: 10);
+        if (!catchingUp.IsCompleted)
         {
-            var (sent, received) = (FileBytes(Node, "engine", "*.sst"), FileBytes(learner, "snap", "*.tmp"));
-            if (!isInterrupted && received > sent / 2)
-            {
-                learner.Kill();
-                isInterrupted = true;
-                Add("learner: the leader's files", Share(sent));
-                Add("learner: killed", $"after {Time(clock)}, with {(double)received / sent:P0} of it");
-                learner.Start(join);
-            }
+            learner.Kill();
+            Add("learner: the leader's files", Share(sent));
+            Add("learner: killed", $"after {Time(clock)}, with {(double)Received() / sent:P0} of them");
+            learner.Start(join);
         }
 
+        await catchingUp;
         await caughtUp.CancelAsync();
         await writes;
-        for (target = AppliedIndex(Node); IsBehind();)
-        {
-            await Task.Delay(100);
-        }
-
+        target = AppliedIndex(Node);
+        await WaitAsync(() => AppliedIndex(learner) >= target, milliseconds: 100);
         Add("learner: caught up, amid up to 100 writes per second", Time(clock));
         Add("learner: peak memory", Memory(learner));
         Add("learner: on disk", Share(learner.DiskBytes));
@@ -162,9 +159,17 @@ internal sealed class LargeStoreScenario : IDisposable
         Command($"member remove {learner.Name}");
         Directory.Delete(learner.DataPath, recursive: true);
 
-        bool IsBehind() => clock.Elapsed.TotalHours < 2
-            ? AppliedIndex(learner) < target
-            : throw new TimeoutException("The learner has not caught up in two hours.");
+        long Received() => FileBytes(learner, "snap", "*.tmp");
+
+        async Task WaitAsync(Func<bool> isReached, int milliseconds)
+        {
+            while (!isReached())
+            {
+                await (clock.Elapsed.TotalHours < 2
+                    ? Task.Delay(milliseconds)
+                    : throw new TimeoutException("The learner has not caught up in two hours."));
+            }
+        }
     }
 
     /// <summary>The first round of writes brings RocksDB's merges back to their steady state.</summary>
