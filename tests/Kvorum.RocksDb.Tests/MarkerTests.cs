@@ -60,6 +60,7 @@ public sealed class MarkerTests : IDisposable
             before.Put("other", new string('v', 10 * Many * SpaceReclaimer.BytesPerMarker));
             Delete(before, 2 * Many);
             before.Compact(before.Revision);
+            Assert.False(((RocksEngine)before.Engine).IsMerging);
             Assert.InRange(MarkersPassed(before), 2 * Many, long.MaxValue);
             before.Engine.Compact(before.Delete("other"));
             before.Publish();
@@ -102,7 +103,8 @@ public sealed class MarkerTests : IDisposable
 
     private EngineScript Open()
     {
-        var options = new RocksOptions { WriteBufferBytes = 64 << 20 };
+        // RocksDB's own merges would remove markers, too.
+        var options = new RocksOptions { WriteBufferBytes = 64 << 20, IsFrozen = true };
         var script = new EngineScript(RocksEngine.Open(_directory.Path, options));
         script.Engine.UseClusterVersion(ClusterVersion.Latest);
         return script;

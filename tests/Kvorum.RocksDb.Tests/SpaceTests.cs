@@ -54,7 +54,8 @@ public sealed class SpaceTests
     public void Dropping_compressed_history_lowers_the_size_at_once_and_by_what_was_asked()
     {
         using var directory = new TestDirectory();
-        using var script = new EngineScript(RocksEngine.Open(directory.Path, new RocksOptions()));
+        var options = new RocksOptions { IsFrozen = true }; // RocksDB's own merge would change the compression.
+        using var script = new EngineScript(RocksEngine.Open(directory.Path, options));
         var engine = script.Engine;
         engine.UseClusterVersion(ClusterVersion.Unattended);
         script.Maintain();

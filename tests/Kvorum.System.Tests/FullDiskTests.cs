@@ -10,7 +10,7 @@ public sealed class FullDiskTests
     public async Task A_leader_with_a_full_disk_says_so_hands_over_and_catches_up_when_there_is_room()
     {
         using var directory = new TemporaryDirectory();
-        using var disk = SmallDisk.TryMount(directory.At("small"), bytes: 24 << 20, out var reason);
+        using var disk = SmallDisk.TryMount(directory.At("small"), bytes: 64 << 20, out var reason);
         Assert.SkipWhen(disk is null, reason);
 
         await Cluster.RunAsync(
@@ -18,6 +18,7 @@ public sealed class FullDiskTests
             async cluster =>
             {
                 var full = cluster.Nodes[0];
+                await cluster.SettledAsync();
                 if (await cluster.LeaderAsync() != full)
                 {
                     using var move = await KvorumProcess.RunAsync(
@@ -40,8 +41,9 @@ public sealed class FullDiskTests
                 disk.Free();
                 await load.StopAsync();
                 await StoreCheck.HoldsAsync(cluster, load);
+                Assert.True(full.IsRunning);
             },
             name => name == "n1" ? Path.Combine(disk.Path, name) : directory.At(name),
-            "--wal-segment-bytes", "256KiB", "--engine-buffer-bytes", "4MiB");
+            "--wal-segment-bytes", "256KiB", "--engine-buffer-bytes", "2MiB");
     }
 }

@@ -57,7 +57,7 @@ public sealed class FullMemoryTests : IDisposable
                 Assert.All(cluster.Nodes, one => Assert.True(one.IsRunning));
                 return (await node.SendAsync(HttpMethod.Delete, "/v1/kv/k0")).Status is 200 or 204 or 404;
             });
-            await cluster.ConvergeAsync();
+            await cluster.ConvergeAsync(Wait.Usual * (containerMiB / 256)); // The follower may need all data again.
             Assert.DoesNotContain("OutOfMemory", cluster.Logs(), StringComparison.Ordinal);
             Assert.InRange(peakMiB, 1, containerMiB + jitMiB);
             TestContext.Current.TestOutputHelper?.WriteLine($"{_clients.Count} clients, at most {peakMiB} MiB");

@@ -158,8 +158,8 @@ public sealed class Cluster : IDisposable
     /// <summary>
     /// All running nodes have applied the same index, and say so with equal hashes. Call when nothing is being written.
     /// </summary>
-    public Task<string> ConvergeAsync() =>
-        Wait.ForAsync("all running nodes at one applied index", Wait.Usual, async () =>
+    public Task<string> ConvergeAsync(TimeSpan? limit = null) =>
+        Wait.ForAsync("all running nodes at one applied index", limit ?? Wait.Usual, async () =>
         {
             // A status may be a tick old, so all could agree on the state before the last write. This read awaits it.
             await Task.WhenAll(Running.Select(node => node.SendAsync(HttpMethod.Get, "/readyz/linearizable_read")));

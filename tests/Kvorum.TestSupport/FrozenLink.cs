@@ -97,9 +97,9 @@ public sealed class FrozenLink : IDisposable
                 _ = CarryAsync(await _listener.AcceptTcpClientAsync(_end.Token));
             }
         }
-        catch (Exception e) when (e is OperationCanceledException or SocketException or ObjectDisposedException)
+        catch (Exception e) when (e is OperationCanceledException or SocketException or InvalidOperationException)
         {
-            // The end.
+            // The listener was stopped or disposed.
         }
     }
 
