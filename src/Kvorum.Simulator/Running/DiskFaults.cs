@@ -40,6 +40,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
             case FaultKind.MisdirectedWrite or FaultKind.LostWrite:
                 node.IsDamaged = true;
                 node.IsPoisoned = true;
+                node.UndetectedLoss = fault.Kind;
                 disk.NextLogWrite = fault.Kind is FaultKind.LostWrite ? WriteFate.Lost : WriteFate.Misdirected;
                 break;
             case FaultKind.OldBackup:
@@ -68,6 +69,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
 
         node.IsDamaged = true;
         node.IsPoisoned = true; // What was damaged may show at any later start only.
+        node.UndetectedLoss ??= IsTailLostUnseen(fault.Kind) ? fault.Kind : null;
         node.Crash(CrashKeeps.Everything);
         change();
         world.Injected.Add("disk.damaged");

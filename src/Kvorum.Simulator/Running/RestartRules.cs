@@ -17,8 +17,11 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
     /// </summary>
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
-        var hasLostData = raft.LastEntry.Term == Term.Zero
-            || Nodes[node - 1] is { IsTailInDoubt: true, IsDamaged: true };
+        var loss = Nodes[node - 1].UndetectedLoss;
+        var hasLostData = raft.LastEntry.Term == Term.Zero || loss is not null;
+
+        // A lost or misdirected write may show at any later start.
+        Nodes[node - 1].UndetectedLoss = loss is FaultKind.LostWrite or FaultKind.MisdirectedWrite ? loss : null;
         _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
         _mustReach[node] = _applied[node];
         marks.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");

@@ -143,6 +143,9 @@ internal sealed class SimNode
     /// <summary>A fault may take the end of its log away in a way that nobody can see.</summary>
     public bool IsTailInDoubt { get; set; }
 
+    /// <summary>The kind of such a fault, while its next start may find less than it had.</summary>
+    public FaultKind? UndetectedLoss { get; set; }
+
     /// <summary>A new directory is for a node that joins: the initial cluster is not what it was.</summary>
     public bool JoinsAnew { get; set; }
 
