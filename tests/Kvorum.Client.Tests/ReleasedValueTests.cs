@@ -23,6 +23,7 @@ public sealed class ReleasedValueTests
     [
         new(JsonSerializerOptions.Web) { WriteIndented = true, IgnoreReadOnlyProperties = true },
         new(JsonSerializerOptions.Web) { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull },
+        new(JsonSerializerOptions.Web) { WriteIndented = true, NewLine = "\r\n", IndentCharacter = '\t' },
     ];
 
     public static TheoryData<string> Releases => [.. ReleasedBuild.Live.Except(["0.1", "0.2"])];
@@ -50,7 +51,7 @@ public sealed class ReleasedValueTests
             foreach (var (index, name) in Zones.Index())
             {
                 Enter(name, Culture(index));
-                Compare([.. samples, .. GetOnlyLeaves()], options: null);
+                Compare([.. samples, .. GetOnlyLeaves(), SerializedTwice()], options: null);
             }
 
             var chosen = Campaign.IsLong ? samples : Leaves();
@@ -66,8 +67,9 @@ public sealed class ReleasedValueTests
             var correct = 0;
             Assert.All(all, sample => correct += sample.Compare(library, options) ? 1 : 0);
 
-            // Release 0.3 stores no fields, and loses the private setters of wrappers if it ignores them.
-            Assert.InRange(correct, all.Length / (Campaign.IsLong && options is not null ? 4 : 3), all.Length);
+            // Release 0.3 loses fields and private setters, and these options omit one of the remaining wrappers.
+            var isRare = Campaign.IsLong && release is "0.3" && options is { IgnoreReadOnlyProperties: true };
+            Assert.InRange(correct, all.Length / (isRare ? 4 : 3), all.Length);
         }
     }
 
@@ -125,6 +127,8 @@ public sealed class ReleasedValueTests
         Of(() => (Summer.ToLocalTime(), (Summer.ToLocalTime(), 1)), nested => $"{nested.Item2.Item1:O}"),
         Of(() => new Holder<JsonObject> { Property = [] }, holder => $"{holder.Property}"),
         Of(() => new Holder<byte[]> { Property = [1] }, holder => $"{holder.Property[0]}"),
+        Of(() => new Attachment(), one => $"{one.Data?.Length}"),
+        Of(() => (new[] { new RawNumber(1), new RawNumber(2) }, 1), pair => $"{pair.Item1[1]}"),
     ];
 
     /// <summary>The other options tell the serializer to omit their properties, or forbid populating them.</summary>
@@ -133,6 +137,10 @@ public sealed class ReleasedValueTests
         Of(() => new ValueMarkTests.Constructed("x"), one => one.Bound),
         Of(() => new ValueMarkTests.Guarded().With("x"), one => one.Secret),
     ];
+
+    /// <summary>Its copy differs, so no wrapper may put it into a sequence that can be enumerated only once.</summary>
+    private static Sample<Envelope> SerializedTwice() =>
+        Of(() => new Envelope(new ValueOptionTests.Dog(), (1, 2)), envelope => $"{envelope.Pet}");
 
     private static Tree Family()
     {
@@ -203,6 +211,26 @@ public sealed class ReleasedValueTests
         }
 
         public override string ToString() => $"{typeof(T)} in {TimeZoneInfo.Local.Id}";
+    }
+
+    private sealed record Envelope(ValueOptionTests.IAnimal Pet, object Payload);
+
+    private sealed class Attachment
+    {
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        public byte[]? Data { get; private set; } = [];
+    }
+
+    [JsonConverter(typeof(RawConverter))]
+    private sealed record RawNumber(int Value);
+
+    private sealed class RawConverter : JsonConverter<RawNumber>
+    {
+        public override RawNumber Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            new(reader.GetInt32());
+
+        public override void Write(Utf8JsonWriter writer, RawNumber value, JsonSerializerOptions options) =>
+            writer.WriteRawValue($"{value.Value}");
     }
 
     /// <summary>A sample sets one member, and reads only that one.</summary>

@@ -64,7 +64,7 @@ internal sealed class ExactJson<T>
         if (isMember && recording.HasUncutFields)
         {
             // A sequence in the value may be enumerable only once.
-            recording.CompletePlain(FindEqualCopy(recording.Whole, writer) is T equal ? equal : value, _given);
+            recording.CompletePlain(FindEqualCopy(recording, writer) is T equal ? equal : value, _given);
         }
 
         var copy = recording.Plain == recording.Whole ? null : JsonContracts.Try(
@@ -76,11 +76,9 @@ internal sealed class ExactJson<T>
             : (json, recording);
     }
 
-    /// <summary>Reads the JSON; null unless the result is written the same again.</summary>
-    private object? FindEqualCopy(byte[] json, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
-        Read(json) is { } copy && JsonRecording.Of(copy, writer, isCopy: true).Whole.AsSpan().SequenceEqual(json)
-            ? copy
-            : null);
+    /// <summary>Reads the value back; null unless the result is written the same again.</summary>
+    private object? FindEqualCopy(JsonRecording value, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
+        Read(value.Whole) is { } copy && value.IsSameAs(JsonRecording.Of(copy, writer, isCopy: true)) ? copy : null);
 
     private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer)
     {

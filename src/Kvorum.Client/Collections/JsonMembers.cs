@@ -19,7 +19,8 @@ internal static class JsonMembers
     {
         var known = given.TypeInfoResolver?.GetTypeInfo(type.Type, given)?.Properties ?? type.Properties;
         return [.. type.Properties.Where(member => known.FirstOrDefault(one => one.Name == member.Name) is not { } own
-            || (given.IgnoreReadOnlyProperties && IsReadOnly(own, given) && member.Set is not null))];
+            || (given.IgnoreReadOnlyProperties && member.Set is not null && own.ShouldSerialize is null
+                && IsReadOnly(own, given)))];
     }
 
     /// <summary>

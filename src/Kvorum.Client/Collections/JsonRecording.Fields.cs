@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
@@ -37,6 +38,10 @@ internal sealed partial class JsonRecording
             Plain = plain.AsSpan().SequenceEqual(Whole) ? Whole : plain;
         }
     }
+
+    /// <summary>A copy lacks fields where it has a JSON element in place of an object.</summary>
+    public bool IsSameAs(JsonRecording copy) =>
+        _fieldCount == copy._fieldCount && Whole.AsSpan().SequenceEqual(copy.Whole);
 
     /// <summary>Whether the copy's fields are the same. One that was left out here may be null there.</summary>
     public bool HasFieldsOf(JsonRecording copy)
@@ -83,6 +88,17 @@ internal sealed partial class JsonRecording
     private static bool IsBehaviour(object value) => JsonMembers.IsBehaviour(value.GetType())
         || (value is ICollection { Count: > 0 } && value.GetType() is var type
             && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
+
+    /// <summary>One level of indentation. The options of .NET 8 do not name it.</summary>
+    private static string IndentOf(JsonWriterOptions options)
+    {
+        var sample = new ArrayBufferWriter<byte>();
+        using var writer = new Utf8JsonWriter(sample, options);
+        writer.WriteStartArray();
+        writer.WriteNumberValue(0);
+        writer.Flush();
+        return Encoding.UTF8.GetString(sample.WrittenSpan).Split('\n')[1].TrimEnd('0');
+    }
 
     private bool Mark(string name, bool isWritten)
     {
@@ -133,17 +149,18 @@ internal sealed partial class JsonRecording
         }
     }
 
-    /// <summary>Only the indentation may change: the bytes identify a set's member, escapes included.</summary>
+    /// <summary>Indents the field as text. Parsing it would change escapes, which identify a set's member.</summary>
     private void Insert(Utf8JsonWriter writer)
     {
-        if (writer.Options.Indented && Encoding.UTF8.GetString(_field ?? []).Split('\n') is [_, var second, ..] lines)
+        if (!writer.Options.Indented)
         {
-            var indent = string.Concat(Enumerable.Repeat(second[..^second.TrimStart().Length], writer.CurrentDepth));
-            writer.WriteRawValue(string.Join($"\n{indent}", lines), skipInputValidation: true);
+            writer.WriteRawValue(_field, skipInputValidation: true);
             return;
         }
 
-        writer.WriteRawValue(_field, skipInputValidation: true);
+        var lineStart = $"\n{string.Concat(Enumerable.Repeat(IndentOf(writer.Options), writer.CurrentDepth))}";
+        var text = Encoding.UTF8.GetString(_field ?? []).Replace("\n", lineStart, StringComparison.Ordinal);
+        writer.WriteRawValue(text, skipInputValidation: true);
     }
 
     private byte[] CutFields()
