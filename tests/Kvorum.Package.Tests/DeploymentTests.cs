@@ -68,7 +68,7 @@ public sealed class DeploymentTests(PackageFeed feed) : IDisposable
 
     private async Task<string> PublishAsync()
     {
-        var root = feed.NewFolder("deployed");
+        var root = feed.NewFolder($"deployed-{Guid.NewGuid():N}"); // The machines keep their data there.
         await File.WriteAllTextAsync($"{root}/shop.csproj", $"""
             <Project Sdk="Microsoft.NET.Sdk.Web">
               <PropertyGroup>
