@@ -51,7 +51,7 @@ public sealed class ReleasedValueTests
             foreach (var (index, name) in Zones.Index())
             {
                 Enter(name, Culture(index));
-                Compare([.. samples, .. GetOnlyLeaves(), SerializedTwice()], options: null);
+                Compare([.. samples, .. GetOnlyLeaves(), .. SerializedTwice()], options: null);
             }
 
             var chosen = Campaign.IsLong ? samples : Leaves();
@@ -138,9 +138,12 @@ public sealed class ReleasedValueTests
         Of(() => new ValueMarkTests.Guarded().With("x"), one => one.Secret),
     ];
 
-    /// <summary>Its copy differs, so no wrapper may put it into a sequence that can be enumerated only once.</summary>
-    private static Sample<Envelope> SerializedTwice() =>
-        Of(() => new Envelope(new ValueOptionTests.Dog(), (1, 2)), envelope => $"{envelope.Pet}");
+    /// <summary>Their copies differ, so no wrapper may put them into a sequence that is enumerable once.</summary>
+    private static Sample[] SerializedTwice() =>
+    [
+        Of(() => new Envelope<object>(new ValueOptionTests.Dog(), (1, 2)), one => $"{one.Pet}"),
+        Of(() => new Envelope<Secret>(new ValueOptionTests.Dog(), new() { Text = "" }), one => $"{one.Pet}"),
+    ];
 
     private static Tree Family()
     {
@@ -213,12 +216,23 @@ public sealed class ReleasedValueTests
         public override string ToString() => $"{typeof(T)} in {TimeZoneInfo.Local.Id}";
     }
 
-    private sealed record Envelope(ValueOptionTests.IAnimal Pet, object Payload);
+    private sealed record Envelope<T>(ValueOptionTests.IAnimal Pet, T Payload);
+
+    private sealed class Secret
+    {
+        [JsonIgnore]
+        public string? Text { get; init; }
+
+        public int Length => Text!.Length; // It throws for a copy.
+    }
 
     private sealed class Attachment
     {
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         public byte[]? Data { get; private set; } = [];
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenReading)]
+        public int Size { get; private set; }
     }
 
     [JsonConverter(typeof(RawConverter))]

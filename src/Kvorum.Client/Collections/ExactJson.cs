@@ -61,10 +61,12 @@ internal sealed class ExactJson<T>
     {
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
-        if (isMember && recording.HasUncutFields)
+
+        // A copy comes first, because a sequence in the value may be enumerable only once.
+        if (isMember && recording.HasUncutFields
+            && !(FindEqualCopy(recording, writer) is T equal && recording.TryCompletePlain(equal, _given)))
         {
-            // A sequence in the value may be enumerable only once.
-            recording.CompletePlain(FindEqualCopy(recording, writer) is T equal ? equal : value, _given);
+            recording.TryCompletePlain(value, _given);
         }
 
         var copy = recording.Plain == recording.Whole ? null : JsonContracts.Try(

@@ -20,6 +20,7 @@ internal static class JsonMembers
         var known = given.TypeInfoResolver?.GetTypeInfo(type.Type, given)?.Properties ?? type.Properties;
         return [.. type.Properties.Where(member => known.FirstOrDefault(one => one.Name == member.Name) is not { } own
             || (given.IgnoreReadOnlyProperties && member.Set is not null && own.ShouldSerialize is null
+                && own.AttributeProvider?.IsDefined(typeof(JsonIgnoreAttribute), inherit: false) is not true
                 && IsReadOnly(own, given)))];
     }
 

@@ -31,15 +31,15 @@ internal sealed partial class JsonRecording
     public bool HasUncutFields => _fields.Count < _fieldCount;
 
     /// <summary>Serializes the value again, without the fields that could not be cut out.</summary>
-    public void CompletePlain<T>(T value, JsonTypeInfo<T> given)
+    /// <returns>False if the value's own code has thrown.</returns>
+    public bool TryCompletePlain<T>(T value, JsonTypeInfo<T> given)
     {
-        if (JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given)) is { } plain)
-        {
-            Plain = plain.AsSpan().SequenceEqual(Whole) ? Whole : plain;
-        }
+        var plain = JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given));
+        Plain = plain is null ? Plain : plain.AsSpan().SequenceEqual(Whole) ? Whole : plain;
+        return plain is not null;
     }
 
-    /// <summary>A copy lacks fields where it has a JSON element in place of an object.</summary>
+    /// <summary>Whether the copy has the same JSON and as many fields. A JSON element has none.</summary>
     public bool IsSameAs(JsonRecording copy) =>
         _fieldCount == copy._fieldCount && Whole.AsSpan().SequenceEqual(copy.Whole);
 
