@@ -29,8 +29,10 @@ public sealed class RestFailoverTests
     public Task A_refused_retry_leaves_the_outcome_unknown(int status) =>
         Assert.ThrowsAsync<KvorumOutcomeUnknownException>(() => WriteAsync(502, "", status));
 
-    [Fact]
-    public async Task A_port_that_is_no_node_stays_diagnosed_when_later_attempts_fail_without_a_cause()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_port_that_is_no_node_stays_diagnosed_when_later_attempts_fail_without_a_cause(bool timeOut)
     {
         var (cancel, calls) = (TestContext.Current.CancellationToken, 0);
         var builder = WebApplication.CreateEmptyBuilder(new());
@@ -40,8 +42,9 @@ public sealed class RestFailoverTests
         server.Run(http =>
         {
             var isRange = http.Request.Path.Value?.EndsWith("/Range", StringComparison.Ordinal) is true;
-            http.Response.StatusCode = isRange && Interlocked.Increment(ref calls) > 1 ? 502 : 404;
-            return Task.CompletedTask;
+            var isLater = isRange && Interlocked.Increment(ref calls) > 1;
+            http.Response.StatusCode = isLater ? 502 : 404;
+            return isLater && timeOut ? Task.Delay(Timeout.Infinite, http.RequestAborted) : Task.CompletedTask;
         });
         await server.StartAsync(cancel);
         using var client = new KvorumClient(new KvorumClientOptions

@@ -394,7 +394,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         Pool.Failed(call.Endpoints[endpoint]);
         var note = options.Endpoints.Where(url => EndpointUrl.Plain(url) == call.Endpoints[endpoint].Url)
             .Select(EndpointUrl.GuessedPortNote).FirstOrDefault();
-        call.Failed(endpoint, outcome, note is null ? problem : $"{reason}. {note}", causes);
+        call.Failed(endpoint, outcome, note is null ? problem : $"{reason}. {note}", causes, attempt.IsTimedOut);
         _failing = call;
         call.Span?.CountFailedAttempt();
         call.Clock.OnAttemptFailed();
@@ -451,13 +451,16 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             Failover = new Failover(endpoints.Length, clock.Limit, preferred % endpoints.Length);
         }
 
-        public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes)
+        public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes, bool isTimedOut)
         {
-            // A port that is no node's may also just drop the connection, and the last attempt may run out of time.
-            var isKnown = _problems[endpoint].Causes is FailureCauses.NotANode && causes is FailureCauses.None;
+            // A port that is no node's may also just drop the connection.
+            var known = _problems[endpoint].Causes;
+            var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
 
-            // A node delays repeated refusals, so the last attempt may end before the next one arrives.
-            if ((_problems[endpoint].Causes, causes) is not (FailureCauses.QuotaExceeded, FailureCauses.NoResponse))
+            // The last attempt may end before the same answer arrives again. A node even delays repeated refusals.
+            var isLasting =
+                known is FailureCauses.QuotaExceeded or FailureCauses.NotANode or FailureCauses.NodeDidNotStart;
+            if (!(isTimedOut && isLasting))
             {
                 _problems[endpoint] = (problem, isKnown ? FailureCauses.NotANode : causes);
             }
