@@ -129,6 +129,7 @@ public sealed class ReleasedValueTests
         Of(() => new Holder<byte[]> { Property = [1] }, holder => $"{holder.Property[0]}"),
         Of(() => new Attachment(), one => $"{one.Data?.Length}"),
         Of(() => (new[] { new RawNumber(1), new RawNumber(2) }, 1), pair => $"{pair.Item1[1]}"),
+        Of(() => (1, (new RawText("[\n  1\n]"), 2)), nested => nested.Item2.Item1.Json),
     ];
 
     /// <summary>The other options tell the serializer to omit their properties, or forbid populating them.</summary>
@@ -245,6 +246,18 @@ public sealed class ReleasedValueTests
 
         public override void Write(Utf8JsonWriter writer, RawNumber value, JsonSerializerOptions options) =>
             writer.WriteRawValue($"{value.Value}");
+    }
+
+    [JsonConverter(typeof(RawTextConverter))]
+    private sealed record RawText(string Json);
+
+    private sealed class RawTextConverter : JsonConverter<RawText>
+    {
+        public override RawText Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            new(JsonElement.ParseValue(ref reader).GetRawText());
+
+        public override void Write(Utf8JsonWriter writer, RawText value, JsonSerializerOptions options) =>
+            writer.WriteRawValue(value.Json);
     }
 
     /// <summary>A sample sets one member, and reads only that one.</summary>

@@ -71,6 +71,26 @@ public sealed class ValueOptionTests
         Assert.Equal(former, json.WriteMember(new Dog(), isStored: true).Bytes.ToString());
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void Fields_in_a_converters_own_buffer_have_its_indentation(bool isIndented, bool isBufferIndented)
+    {
+        var options = new JsonSerializerOptions
+        {
+            WriteIndented = isIndented,
+            Converters = { new QuotedConverter(isBufferIndented) },
+        };
+        var value = (1, (new Quoted(([1], 2)), 3));
+
+        Assert.Equal(
+            JsonSerializer.Serialize(value, WithFields()),
+            new JsonValueSerializer<(int, (Quoted, int))>(options).Serialize(value).ToString());
+
+        JsonSerializerOptions WithFields() => new(options) { IncludeFields = true };
+    }
+
     [JsonConverter(typeof(AnimalConverter))]
     internal interface IAnimal;
 
@@ -91,6 +111,20 @@ public sealed class ValueOptionTests
 
         public override void Write(Utf8JsonWriter writer, IAnimal value, JsonSerializerOptions options) =>
             JsonSerializer.SerializeToElement(value, value.GetType(), options).WriteTo(writer);
+    }
+
+    internal sealed record Quoted((int[], int) Content);
+
+    internal sealed class QuotedConverter(bool isIndented) : JsonConverter<Quoted>
+    {
+        public override Quoted Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            new(JsonSerializer.Deserialize<(int[], int)>(reader.GetString() ?? "", options));
+
+        public override void Write(Utf8JsonWriter writer, Quoted value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(JsonSerializer.Serialize(value.Content, Own(options)));
+
+        private JsonSerializerOptions Own(JsonSerializerOptions options) =>
+            options.WriteIndented == isIndented ? options : new(options) { WriteIndented = isIndented };
     }
 
     internal sealed class Search

@@ -18,8 +18,12 @@ internal sealed partial class JsonRecording
     private readonly Dictionary<long, string> _starts = [];
     private readonly List<(string Name, string Json)> _fields = [];
 
+    /// <summary>The writer of <see cref="Whole"/>, or of the innermost field if the JSON is indented.</summary>
     private Utf8JsonWriter? _output;
-    private byte[]? _field;
+    private JsonSerializerOptions? _options;
+
+    /// <summary>The JSON of the next field, and the writer at whose depth it is indented, if any.</summary>
+    private (byte[]? Json, Utf8JsonWriter? Owner) _field;
     private int _fieldDepth;
     private int _fieldCount;
     private int _backReferences;
@@ -89,15 +93,16 @@ internal sealed partial class JsonRecording
         || (value is ICollection { Count: > 0 } && value.GetType() is var type
             && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
 
-    /// <summary>One level of indentation. The options of .NET 8 do not name it.</summary>
-    private static string IndentOf(JsonWriterOptions options)
+    /// <summary>A line feed and the writer's current indentation. The options of .NET 8 do not name it.</summary>
+    private static string LineStartOf(Utf8JsonWriter output)
     {
         var sample = new ArrayBufferWriter<byte>();
-        using var writer = new Utf8JsonWriter(sample, options);
+        using var writer = new Utf8JsonWriter(sample, output.Options);
         writer.WriteStartArray();
         writer.WriteNumberValue(0);
         writer.Flush();
-        return Encoding.UTF8.GetString(sample.WrittenSpan).Split('\n')[1].TrimEnd('0');
+        var level = Encoding.UTF8.GetString(sample.WrittenSpan).Split('\n')[1].TrimEnd('0');
+        return $"\n{string.Concat(Enumerable.Repeat(level, output.CurrentDepth))}";
     }
 
     private bool Mark(string name, bool isWritten)
@@ -119,15 +124,15 @@ internal sealed partial class JsonRecording
         try
         {
             var type = field.Options.GetTypeInfo(field.PropertyType);
-            _field = IsBackReference(value) ? null
+            _field = IsBackReference(value) ? default
                 : _backReferences > BackReferencesMax ? throw new JsonException("Too many fields lead back.")
                 : depth > Math.Max(field.Options.MaxDepth, 64) ? throw new JsonException("It is nested too deeply.")
                 : type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
                     and { PolymorphismOptions: null } ? throw new JsonException("JSON cannot create its type.")
-                : JsonSerializer.SerializeToUtf8Bytes(value, type);
+                : Serialize(value, type);
 
             // A sequence that a property has consumed must not replace that property's items.
-            return _field is not null && !(isRepeated && _field is [(byte)'[', (byte)']']);
+            return _field.Json is not null && !(isRepeated && _field.Json is [(byte)'[', (byte)']']);
         }
         catch (Exception e) when (e is not OutOfMemoryException
             && !(e is CycleException { Item: not null } && value is IEnumerable && isNested))
@@ -149,17 +154,47 @@ internal sealed partial class JsonRecording
         }
     }
 
-    /// <summary>Indents the field as text. Parsing it would change escapes, which identify a set's member.</summary>
+    /// <summary>Writes at the owner's depth. Indenting afterwards would also change a converter's raw JSON.</summary>
+    private (byte[] Json, Utf8JsonWriter? Owner) Serialize(object value, JsonTypeInfo type)
+    {
+        if (_output is not { Options.Indented: true } owner || type.Options != _options)
+        {
+            return (JsonSerializer.SerializeToUtf8Bytes(value, type), null);
+        }
+
+        var buffer = new ArrayBufferWriter<byte>();
+        using var writer = new Utf8JsonWriter(buffer, owner.Options);
+        while (writer.CurrentDepth < owner.CurrentDepth)
+        {
+            writer.WriteStartObject();
+            writer.WritePropertyName("");
+        }
+
+        var start = (int)writer.BytesCommitted + writer.BytesPending;
+        try
+        {
+            JsonSerializer.Serialize(_output = writer, value, type);
+            return (buffer.WrittenSpan[start..].ToArray(), owner);
+        }
+        finally
+        {
+            _output = owner;
+        }
+    }
+
+    /// <summary>Inserts the field as text. Parsing it would change escapes, which identify a set's member.</summary>
     private void Insert(Utf8JsonWriter writer)
     {
-        if (!writer.Options.Indented)
+        var (json, owner) = _field;
+        if (owner == writer || !writer.Options.Indented)
         {
-            writer.WriteRawValue(_field, skipInputValidation: true);
+            writer.WriteRawValue(json, skipInputValidation: true);
             return;
         }
 
-        var lineStart = $"\n{string.Concat(Enumerable.Repeat(IndentOf(writer.Options), writer.CurrentDepth))}";
-        var text = Encoding.UTF8.GetString(_field ?? []).Replace("\n", lineStart, StringComparison.Ordinal);
+        // A converter has its own buffer or its own options.
+        var text = Encoding.UTF8.GetString(json ?? [])
+            .Replace(owner is null ? "\n" : LineStartOf(owner), LineStartOf(writer), StringComparison.Ordinal);
         writer.WriteRawValue(text, skipInputValidation: true);
     }
 

@@ -43,7 +43,7 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <param name="isCopy">The value was read from JSON, so a computed property may lack its inputs.</param>
     public static JsonRecording Of<T>(T value, JsonTypeInfo<T> writer, bool isCopy)
     {
-        var (outer, recording) = (_current, new JsonRecording(isCopy));
+        var (outer, recording) = (_current, new JsonRecording(isCopy) { _options = writer.Options });
         _current = recording;
         try
         {
