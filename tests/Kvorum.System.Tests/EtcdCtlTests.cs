@@ -77,6 +77,7 @@ public sealed class EtcdCtlTests
             Assert.Equal("", waiter.Output);
             holder.Signal(KvorumProcess.SigTerm);
             await waiter.WritesAsync("m/");
+            await waiter.WritesAsync("\n"); // The key's empty value is a second line.
             Assert.Equal(waiter.Output, await EtcdCtl.RunAsync(cluster, "get", "m/", "--prefix", "--keys-only"));
         });
     }
