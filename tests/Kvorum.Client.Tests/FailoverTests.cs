@@ -75,7 +75,7 @@ public sealed class FailoverTests
         var failure = await Assert.ThrowsAnyAsync<KvorumClientException>(() => client.PutAsync("a", "2"));
 
         Assert.True(failure is KvorumUnavailableException or KvorumOutcomeUnknownException, $"{failure}");
-        var local = new ReadOptions { Consistency = ReadConsistency.Local };
+        var local = new ReadOptions { Consistency = ReadConsistency.Local, Timeout = Wait.Usual };
         Assert.Equal("1", (await client.GetAsync("a", local))?.Text);
     });
 

@@ -26,9 +26,9 @@ public sealed class KeyTests(ClusterFixture nodes)
     [Fact]
     public async Task Https_to_a_node_without_tls_is_named()
     {
-        using var wrong = new KvorumClient(nodes.Cluster.Nodes[0].ClientUrl.Replace("http:", "https:"));
+        var wrong = nodes.Cluster.Nodes[0].ClientUrl.Replace("http:", "https:");
 
-        var error = await Assert.ThrowsAsync<KvorumUnavailableException>(() => wrong.GetAsync("key/a"));
+        var error = await FailAsync(wrong, client => client.GetAsync("key/a"));
 
         Assert.Contains("connect with http://", error.Message, StringComparison.Ordinal);
     }
@@ -126,16 +126,13 @@ public sealed class KeyTests(ClusterFixture nodes)
     [Fact]
     public async Task Nobody_at_the_endpoints_means_unavailable_and_says_who_was_asked()
     {
-        using var lonely = new KvorumClient(new KvorumClientOptions
-        {
-            Endpoints = KvorumClientOptions.ParseEndpoints("127.0.0.1:1, http://127.0.0.1:2"),
-            Timeout = TimeSpan.FromSeconds(1),
-        });
+        var port = FreePorts.Block(2);
 
-        var failure = await Assert.ThrowsAsync<KvorumUnavailableException>(() => lonely.PutAsync("a", "b"));
+        var failure = await FailAsync(
+            $"127.0.0.1:{port}, http://127.0.0.1:{port + 1}", client => client.PutAsync("a", "b"));
 
-        Assert.Contains("127.0.0.1:1:", failure.Message, StringComparison.Ordinal);
-        Assert.Contains("127.0.0.1:2:", failure.Message, StringComparison.Ordinal);
+        Assert.Contains($"127.0.0.1:{port}:", failure.Message, StringComparison.Ordinal);
+        Assert.Contains($"127.0.0.1:{port + 1}:", failure.Message, StringComparison.Ordinal);
         Assert.True(failure.IsSafeToRetry);
     }
 
@@ -165,6 +162,23 @@ public sealed class KeyTests(ClusterFixture nodes)
         Assert.True(revision > 0);
         Assert.True(copy.Length > 100_000);
         Assert.Equal(new SnapshotProgress(copy.Length, copy.Length), told[^1]);
+    }
+
+    /// <summary>The call's time runs out between two rounds of attempts, so a stall cuts no attempt short.</summary>
+    private static async Task<KvorumUnavailableException> FailAsync(string endpoints, Func<KvorumClient, Task> call)
+    {
+        var clock = new TestClock { HoldsTimers = true };
+        using var client = new KvorumClient(new KvorumClientOptions
+        {
+            Endpoints = KvorumClientOptions.ParseEndpoints(endpoints),
+            PingInterval = Wait.Usual,
+            Time = clock,
+        });
+        var calling = call(client);
+        var endPause = await clock.NextTimerAsync(Failover.RoundPause);
+        clock.Advance(client.Options.Timeout);
+        endPause();
+        return await Assert.ThrowsAsync<KvorumUnavailableException>(() => calling.WaitAsync(Wait.Usual));
     }
 
     private sealed class Recorder(List<SnapshotProgress> told) : IProgress<SnapshotProgress>

@@ -51,7 +51,7 @@ public sealed class LockFailoverTests
             using var far = new KvorumClient(new KvorumClientOptions
             {
                 Endpoints = [link.Url],
-                Timeout = TimeSpan.FromSeconds(2),
+                Timeout = Wait.Usual,
                 PingInterval = TimeSpan.FromSeconds(1),
             });
             using var near = ClusterFixture.Connect(cluster);
@@ -64,7 +64,9 @@ public sealed class LockFailoverTests
             await using var next = await waiting.WaitAsync(Wait.Usual);
             Assert.True(held.Lost.IsCancellationRequested); // Before the other one had it.
             Assert.True(next.Token > held.Token);
-            var late = await Assert.ThrowsAnyAsync<KvorumClientException>(() => held.PutAsync("report/last", "late"));
+            var brief = new CallOptions { Timeout = TimeSpan.FromSeconds(2) };
+            var late = await Assert.ThrowsAnyAsync<KvorumClientException>(
+                () => held.PutAsync("report/last", "late", brief));
             Assert.True(late is KvorumUnavailableException or KvorumOutcomeUnknownException, $"{late}");
             await next.PutAsync("report/last", "near");
 

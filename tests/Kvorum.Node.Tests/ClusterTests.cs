@@ -66,6 +66,9 @@ public sealed class ClusterTests
             await timer.WaitForNextTickAsync(TestContext.Current.CancellationToken);
         }
 
+        await Wait.UntilAsync("a checkpoint in the log", Wait.Usual, () => cluster[1].AskApplierAsync(
+            machine => machine.FindLease(1, withKeys: false)?.SecondsLeft <= 598,
+            TestContext.Current.CancellationToken));
         for (var restart = 0; restart < 2; restart++)
         {
             await cluster.StopAsync(1);

@@ -132,7 +132,8 @@ public sealed class HistoryTrimTests
 
         var delete = new DeleteRange("k"u8.ToArray(), "l"u8.ToArray());
         Assert.Equal(CommandStatus.Ok, (await ProposeAsync(cluster[1], delete)).Status);
-        Assert.InRange(cluster[1].Status.CompactedRevision, 1, 1_000);
+        var compacted = await cluster[1].AskApplierAsync(machine => machine.Engine.CompactedRevision, Cancel);
+        Assert.InRange(compacted, 1, 1_000);
     }
 
     [Fact]
@@ -242,10 +243,11 @@ public sealed class HistoryTrimTests
         await FillAsync(cluster[1], keys: 1_000);
         await TestCluster.UntilAsync("the alarm in the status", () => cluster[1].Status.Alarms.Count == 1);
         Alarm[] kept = [new(1, AlarmKind.SpaceExceeded), new(8, AlarmKind.Corrupt)];
+        var raised = cluster[1].WaitForAsync(status => status.Alarms.Count == 3); // Polling could miss it.
         await ProposeAsync(cluster[1], new SetAlarm(kept[1], IsRaised: true));
         await ProposeAsync(cluster[1], new SetAlarm(new(9, AlarmKind.SpaceExceeded), IsRaised: true));
 
-        await TestCluster.UntilAsync("the former member's alarm", () => cluster[1].Status.Alarms.Count == 3);
+        await raised.WaitAsync(TestCluster.Patience, Cancel);
         await TestCluster.UntilAsync("its end", () => cluster[1].Status.Alarms.Count < 3);
         Assert.Equal(kept, cluster[1].Status.Alarms);
     }

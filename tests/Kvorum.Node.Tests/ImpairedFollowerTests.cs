@@ -46,6 +46,7 @@ public sealed class ImpairedFollowerTests
             await Assert.ThrowsAsync<NodeImpairedException>(() => read.WaitAsync(TestCluster.Patience, Cancel));
             var failure = await Assert.ThrowsAnyAsync<KvorumException>(
                 () => write.WaitAsync(TestCluster.Patience, Cancel));
+            await TestCluster.PutAsync(leader, "commits a forwarded write", "1");
             Assert.Equal(failure.IsSafeToRetry, await TestCluster.GetAsync(leader, "a") is null);
             await TestCluster.UntilAsync("the ages in the status", () => follower.Status is
             {

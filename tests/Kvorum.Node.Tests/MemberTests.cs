@@ -18,8 +18,7 @@ public sealed class MemberTests
 
         await stop.CancelAsync();
         Assert.True(await writer > 0);
-        await TestCluster.UntilAsync(
-            "the last change is committed", () => cluster[1].Status is var now && now.CommitIndex == now.LastLogIndex);
+        await cluster.Nodes.SettledAsync(); // Node 2 plans with its own membership.
         var plan = await cluster[2].ChangeMembersAsync(
             Remove(1), isDryRun: true, TestCluster.Patience, TestContext.Current.CancellationToken);
         Assert.Null(plan.Refusal);

@@ -96,12 +96,12 @@ public sealed class MendingTests
         StartAll(cluster);
         await Assert.ThrowsAsync<NoLeaderException>(() => cluster[3].ProposeAsync(
             TestCluster.PutOf("k", "v"), TimeSpan.FromSeconds(3), TestContext.Current.CancellationToken));
-        Assert.All(cluster.Nodes, node =>
+        Assert.All(cluster.Nodes.Select(node => node.Status), status =>
         {
-            Assert.Null(node.Status.Leader);
-            Assert.False(node.Status.MayVote);
-            Assert.Matches("repairing its log: entr.* [0-9]+.* from [1-3]", node.Status.Mending!);
-            Assert.Equal(node.Status.Mending, node.Status.NoVoteReason);
+            Assert.Null(status.Leader);
+            Assert.False(status.MayVote);
+            Assert.Matches("repairing its log: entr.* [0-9]+.* from [1-3]", status.Mending!);
+            Assert.Equal(status.Mending, status.NoVoteReason);
         });
         await Assert.ThrowsAsync<NoLeaderException>(
             () => cluster[1].TakeSnapshotAsync(TestContext.Current.CancellationToken));
@@ -140,6 +140,9 @@ public sealed class MendingTests
         }
 
         await cluster.ConvergedAsync();
+
+        // The followers alone are a majority, and a stop drops what the leader has not written yet.
+        await TestCluster.UntilAsync("the leader's log on disk", () => leader.TermAt(leader.Status.LastLogIndex) > 0);
         return cluster;
     }
 

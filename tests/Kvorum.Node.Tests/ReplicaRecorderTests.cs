@@ -29,7 +29,10 @@ public sealed class ReplicaRecorderTests
         await cluster.ConvergedAsync();
 
         var name = leader.Status.Name;
-        var follower = cluster.Nodes.First(node => node != leader).Status.Name;
+
+        // A node that has not met every voter yet refuses its vote, so only one follower is sure to have voted.
+        var follower = cluster.Nodes.Select(node => node.Status.Name)
+            .First(other => other != name && Fold(recordings, other)["vote"].ValueKind is JsonValueKind.String);
         await TestCluster.UntilAsync("all of it in both recordings", () =>
         {
             var (leads, follows) = (Fold(recordings, name), Fold(recordings, follower));

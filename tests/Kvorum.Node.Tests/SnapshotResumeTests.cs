@@ -85,7 +85,9 @@ public sealed class SnapshotResumeTests
     public void A_chunk_is_no_large_object()
     {
         var options = new NodeOptions { Name = "n1", Node = 1, ClusterId = 1, DataPath = "x" };
-        Assert.Equal(0, GC.GetGeneration(new byte[options.SnapshotChunkBytesMax]));
+
+        // A large array begins in generation 2. Another test's collection may move a small one to generation 1.
+        Assert.InRange(GC.GetGeneration(new byte[options.SnapshotChunkBytesMax]), 0, 1);
     }
 
     private ulong NextOffset() => _sent.OfType<InstallSnapshotReply>().Last().NextOffset;

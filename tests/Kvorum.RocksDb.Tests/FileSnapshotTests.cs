@@ -60,6 +60,7 @@ public sealed class FileSnapshotTests : IAsyncDisposable
         await _cluster.StopAsync(2);
         _cluster.Start(1);
         Assert.Equal(Laggard, (await _cluster.LeaderAsync()).Status.Node);
+        await _cluster.ConvergedAsync(); // The next snapshot cuts the log, so node 1 would get files.
         Directory.Delete(_cluster.PathOf(2), recursive: true);
         _open = (_, _) => MemoryEngine.Create();
         _cluster.Start(2);

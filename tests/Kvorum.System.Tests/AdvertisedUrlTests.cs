@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests;
 
 /// <summary>A caller outside the nodes' network, where some or all of the advertised URLs do not work.</summary>
 [Trait("Campaign", "sample")]
+[Trait("Leadership", "stable")]
 public sealed class AdvertisedUrlTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

@@ -99,6 +99,7 @@ public sealed class ClientCommandTests
         "--request-timeout", "1s");
 
     [Fact]
+    [Trait("Leadership", "stable")]
     public Task Status_shows_every_endpoint() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();

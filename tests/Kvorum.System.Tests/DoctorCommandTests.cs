@@ -7,6 +7,7 @@ namespace Kvorum.SystemTests;
 
 /// <summary>What 'kvorum doctor' and 'kvorum check consistency' say of real clusters.</summary>
 [Trait("Campaign", "sample")]
+[Trait("Leadership", "stable")]
 public sealed class DoctorCommandTests
 {
     /// <summary>On a busy machine a disk may well be slow: that is for the doctor to say, and no matter here.</summary>
@@ -74,6 +75,7 @@ public sealed class DoctorCommandTests
         await cluster.LeaderAsync();
         string[] check = ["check", "consistency", "--output", "json", "--endpoints", cluster.Nodes[0].ClientUrl];
         await cluster.Nodes[0].PutAsync("a", "1");
+        await cluster.ConvergeAsync(); // The command waits only two seconds for a common index.
         var (code, result) = await CheckAsync(check);
         Assert.Equal(0, code);
         Assert.True(result.GetProperty("state").GetProperty("equal").GetBoolean());
@@ -201,8 +203,8 @@ public sealed class DoctorCommandTests
                 forwarded.Content?.Headers.TryAddWithoutValidation("Content-Type", request.Request.ContentType);
                 using var answer = await _http.SendAsync(forwarded);
                 var body = await answer.Content.ReadAsStringAsync();
-                var state = await node.StateAsync();
-                var lie = body.Replace(state?.StateHash ?? "-", "0123456789abcdef", StringComparison.Ordinal);
+                var state = await Wait.ForAsync("the status", Wait.Usual, node.StateAsync);
+                var lie = body.Replace(state.StateHash, "0123456789abcdef", StringComparison.Ordinal);
                 request.Response.StatusCode = (int)answer.StatusCode;
                 request.Response.Close(Encoding.UTF8.GetBytes(lie), willBlock: true);
             }

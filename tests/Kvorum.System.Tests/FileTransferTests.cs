@@ -20,7 +20,7 @@ public sealed class FileTransferTests
     {
         var second = cluster.Join();
         await AgreeAsync(cluster, first, second);
-        Assert.Contains(Installed, second.Log, StringComparison.Ordinal);
+        await InstalledAsync(second);
 
         second.Kill();
         second.Start();
@@ -36,7 +36,7 @@ public sealed class FileTransferTests
         {
             var second = cluster.Join();
             await AgreeAsync(cluster, first, second);
-            Assert.Contains(Installed, second.Log, StringComparison.Ordinal);
+            await InstalledAsync(second);
 
             // The leader still offers the files that it has just sent.
             var third = cluster.Add();
@@ -102,6 +102,9 @@ public sealed class FileTransferTests
         await cluster.ConvergeAsync();
         Assert.Equal(await HashAsync(one), await HashAsync(other));
     }
+
+    private static Task InstalledAsync(ClusterNode node) =>
+        Wait.UntilAsync(Installed, Wait.Usual, () => node.Log.Contains(Installed, StringComparison.Ordinal));
 
     private static async Task<uint> HashAsync(ClusterNode node)
     {

@@ -28,10 +28,11 @@ public sealed class KillTests
 
     [Fact]
     [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task Killing_a_follower_under_load_loses_nothing_and_it_catches_up() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();
-        var term = (await leader.StateAsync())?.Term;
+        var term = await TermOfAsync(leader);
         var follower = await cluster.FollowerAsync();
         var load = Load.Start(cluster);
         await load.MoreAsync(Warm);
@@ -43,7 +44,7 @@ public sealed class KillTests
         await load.StopAsync();
 
         await StoreCheck.HoldsAsync(cluster, load);
-        Assert.Equal(term, (await leader.StateAsync())?.Term); // Nobody was elected because of a follower.
+        Assert.Equal(term, await TermOfAsync(leader)); // Nobody was elected because of a follower.
     });
 
     [Fact]
@@ -74,7 +75,7 @@ public sealed class KillTests
         await load.MoreAsync(Warm);
         await load.StopAsync();
         await StoreCheck.HoldsAsync(cluster, load);
-        var before = await cluster.Nodes[0].StateAsync();
+        var before = await TermOfAsync(cluster.Nodes[0]);
 
         foreach (var node in cluster.Nodes)
         {
@@ -87,8 +88,8 @@ public sealed class KillTests
         }
 
         await StoreCheck.HoldsAsync(cluster, load);
-        var after = await cluster.Nodes[0].StateAsync();
-        Assert.True(after?.Term >= before?.Term, $"The term went back from {before?.Term} to {after?.Term}.");
+        var after = await TermOfAsync(cluster.Nodes[0]);
+        Assert.True(after >= before, $"The term went back from {before} to {after}.");
     });
 
     [Fact]

@@ -76,7 +76,7 @@ public sealed class MemoryLimitTests
             var keys = (int)(quota * 3 / 4 / (valueBytes + 112));
             await WriteAsync(client, 0, keys, valueBytes);
             await ConvergeAsync(cluster);
-            var last = (await follower.StateAsync())?.LastLogIndex;
+            var last = (await Wait.ForAsync("the status", Wait.Usual, follower.StateAsync)).LastLogIndex;
             follower.Kill();
             while (!((await (await cluster.LeaderAsync()).StateAsync())?.LogStartIndex > last))
             {

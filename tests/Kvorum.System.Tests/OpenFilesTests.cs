@@ -42,7 +42,8 @@ public sealed class OpenFilesTests
                 await node.PutAsync("key", new string('x', 200_000)); // On the connection that came first.
             }
 
-            Assert.Contains($"the limit of {HardLimit} open files", node.Log);
+            await Wait.UntilAsync("the refusals in the log", Wait.Usual, () =>
+                node.Log.Contains($"the limit of {HardLimit} open files", StringComparison.Ordinal));
             Assert.DoesNotContain("Too many open files", node.Log);
         }
         finally

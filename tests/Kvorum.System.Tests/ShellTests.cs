@@ -10,6 +10,7 @@ public sealed class ShellTests
     private const int Columns = 100;
 
     [Fact]
+    [Trait("Leadership", "stable")]
     public Task A_person_types_on_while_the_leader_is_killed() => Cluster.RunAsync(3, async cluster =>
     {
         var leader = await cluster.LeaderAsync();

@@ -23,7 +23,13 @@ public sealed class SnapshotTests
             var load = Load.Start(cluster, valueBytes: 1024);
             await load.MoreAsync(100);
             follower.Kill();
-            var last = (await (await cluster.LeaderAsync()).StateAsync())?.LastLogIndex;
+
+            // A status may be a tick old. One that shows a later write reaches beyond the follower's end.
+            var leader = await cluster.LeaderAsync();
+            using var client = new KvorumClient(leader.ClientUrl);
+            var revision = await client.PutAsync("after", "the kill");
+            var last = (await Wait.ForAsync("the write in the status", Wait.Usual, async () =>
+                await leader.StateAsync() is { } state && state.Revision >= revision ? state : null)).LastLogIndex;
 
             await Wait.UntilAsync("a leader's log that begins after the follower's end", Wait.Usual, async () =>
                 (await (await cluster.LeaderAsync()).StateAsync())?.LogStartIndex > last);

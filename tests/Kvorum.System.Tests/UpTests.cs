@@ -40,6 +40,7 @@ public sealed class UpTests : IDisposable
         Assert.Null(await PidAtAsync(port));
         using var again = Up(port);
         await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(again));
+        await Wait.UntilAsync("the third node", Wait.Usual, async () => await PidAtAsync(port + 20) is not null);
         Assert.Equal("""["cat","dog"]""", await _http.GetStringAsync(new Uri($"http://127.0.0.1:{port + 20}/keys/pets")));
         again.Signal(KvorumProcess.SigTerm);
         Assert.Equal(0, await again.WaitForExitAsync(Wait.Usual));
@@ -110,6 +111,7 @@ public sealed class UpTests : IDisposable
         Directory.Delete(Path.Combine(_directory.At("cluster"), "n3"), recursive: true);
         using var again = Up(port);
         await Wait.UntilAsync("the table", Wait.Usual, () => IsReady(again));
+        await Wait.UntilAsync("the third node", Wait.Usual, async () => await PidAtAsync(port + 20) is not null);
         await Wait.UntilAsync("the node that lost all", Wait.Usual, async () =>
         {
             using var ready = await _http.GetAsync(new Uri($"http://127.0.0.1:{port + 20}/readyz"));
@@ -182,7 +184,8 @@ public sealed class UpTests : IDisposable
         using var kill = await KvorumProcess.RunAsync(["lab", "kill", "n1", .. at]);
         await Wait.UntilAsync(
             "another process", Wait.Usual, async () => await PidAtAsync(port) is { } now && now != pid);
-        Assert.Contains("restarting all nodes", up.Errors, StringComparison.Ordinal);
+        await Wait.UntilAsync(
+            "word of it", Wait.Usual, () => up.Errors.Contains("restarting all nodes", StringComparison.Ordinal));
 
         using var pause = KvorumProcess.Start(["lab", "pause", "n1", .. at]);
         await Wait.UntilAsync(

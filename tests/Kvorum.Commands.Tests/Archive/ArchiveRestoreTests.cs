@@ -34,6 +34,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
             await root.Auth.AddRoleAsync("later", cancel: Cancel);
         }
 
+        await _node.LogArchivedAsync();
         await _node.StopAsync();
 
         using var export = Export(new Moment(revision));
@@ -67,6 +68,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
             ]),
         ];
         var results = await Task.WhenAll(commands.Select(command => node.ProposeAsync(command, Wait.Usual, Cancel)));
+        await _node.LogArchivedAsync();
         await _node.StopAsync();
 
         foreach (var revision in Enumerable.Range(2, 12))

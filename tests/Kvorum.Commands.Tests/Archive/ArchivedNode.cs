@@ -67,6 +67,14 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
     public Task ArchivedAsync(long revision) =>
         Wait.UntilAsync($"revision {revision} in the archive", Wait.Usual, () => Status.Revision >= revision);
 
+    /// <summary>Includes entries that raise no revision. A stop waits only briefly for them.</summary>
+    public Task LogArchivedAsync()
+    {
+        var last = ((Node.KvorumNode)Server.Context.Gate.RunningNode).Marks.Last.Index;
+        return Wait.UntilAsync(
+            $"entry {last} in the archive", Wait.Usual, () => Survey()[0].Timeline.LogFrom(last, Cancel).Any());
+    }
+
     /// <summary>Each write gets a file of its own.</summary>
     public async Task<long> PutAsync(string key, string value)
     {

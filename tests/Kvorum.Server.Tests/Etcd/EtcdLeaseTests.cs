@@ -97,7 +97,7 @@ public class EtcdLeaseTests(EtcdNodeFixture node)
         await watch.NextAsync();
         var time = TimeProvider.System;
         var granted = time.GetTimestamp();
-        var lease = await _etcd.GrantAsync(1);
+        var lease = await _etcd.GrantAsync(5); // The put must come in time, also on a stalled machine.
         await _etcd.PutAsync("7.9", "x", lease.ID);
         Assert.Equal(Event.Types.EventType.Put, Assert.Single((await watch.NextAsync()).Events).Type);
         Assert.Equal(Event.Types.EventType.Delete, Assert.Single((await watch.NextAsync()).Events).Type);

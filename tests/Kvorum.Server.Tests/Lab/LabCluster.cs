@@ -23,12 +23,13 @@ internal sealed class LabCluster : IAsyncDisposable
     public static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     /// <summary>A cluster that has a leader which everybody knows.</summary>
-    public static async Task<LabCluster> StartAsync(int nodes = 3, LabOptions? lab = null)
+    public static async Task<LabCluster> StartAsync(
+        int nodes = 3, LabOptions? lab = null, Func<ServerOptions, ServerOptions>? change = null)
     {
         var cluster = new LabCluster(nodes);
         for (var node = 1; node <= nodes; node++)
         {
-            await cluster.StartNodeAsync(node, lab);
+            await cluster.StartNodeAsync(node, lab, change);
         }
 
         for (var node = 1; node <= nodes; node++)
@@ -44,14 +45,22 @@ internal sealed class LabCluster : IAsyncDisposable
         return cluster;
     }
 
+    /// <summary>n1 leads, and only n2 acts on its silence. From then on, a stall causes no election.</summary>
+    public static async Task<LabCluster> StartWithImpatientFollowerAsync()
+    {
+        var cluster = await StartAsync(change: options => options with { HasStableLeadership = options.Name != "n2" });
+        await cluster._cluster.LeadAsync(cluster.Servers[0].Node);
+        return cluster;
+    }
+
     public Task ReadyAsync(int node) => _cluster.GetUntilAsync(node, "/readyz", 200);
 
-    public Task<KvorumServer> StartNodeAsync(int node, LabOptions? lab = null) =>
-        _cluster.StartAsync(_cluster.Options(node) with
-        {
-            Lab = lab ?? new LabOptions(),
-            RequestTimeout = RequestTimeout,
-        });
+    public Task<KvorumServer> StartNodeAsync(
+        int node, LabOptions? lab = null, Func<ServerOptions, ServerOptions>? change = null)
+    {
+        var options = _cluster.Options(node) with { Lab = lab ?? new LabOptions(), RequestTimeout = RequestTimeout };
+        return _cluster.StartAsync(change?.Invoke(options) ?? options);
+    }
 
     public NodeStatus StatusOf(int node) => Servers[node - 1].Node.Status;
 

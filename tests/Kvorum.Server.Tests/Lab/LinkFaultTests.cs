@@ -35,12 +35,10 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
-    [Trait("Leadership", "unstable")]
     public async Task A_follower_that_is_cut_off_does_not_depose_the_leader_when_it_is_back()
     {
-        await using var cluster = await LabCluster.StartAsync();
-        var leader = await cluster.LeaderAsync();
-        var follower = (leader % 3) + 1;
+        await using var cluster = await LabCluster.StartWithImpatientFollowerAsync();
+        var (leader, follower) = (1, 2);
         var term = cluster.StatusOf(leader).Term;
 
         await cluster.BreakAsync($$"""{"kind":"isolate","nodes":["n{{follower}}"]}""");
@@ -53,12 +51,10 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
-    [Trait("Leadership", "unstable")]
     public async Task A_cut_link_carries_nothing_in_its_direction_and_the_connection_stays()
     {
-        await using var cluster = await LabCluster.StartAsync();
-        var leader = await cluster.LeaderAsync();
-        var follower = (leader % 3) + 1;
+        await using var cluster = await LabCluster.StartWithImpatientFollowerAsync();
+        var (leader, follower) = (1, 2);
 
         await cluster.BreakAsync($$"""{"kind":"cut","from":["n{{leader}}"],"to":["n{{follower}}"]}""");
 
@@ -108,12 +104,10 @@ public sealed class LinkFaultTests
     }
 
     [Fact]
-    [Trait("Leadership", "unstable")]
     public async Task A_link_that_drops_all_is_as_good_as_cut()
     {
-        await using var cluster = await LabCluster.StartAsync();
-        var leader = await cluster.LeaderAsync();
-        var follower = (leader % 3) + 1;
+        await using var cluster = await LabCluster.StartWithImpatientFollowerAsync();
+        var (leader, follower) = (1, 2);
 
         await cluster.BreakAsync($$"""{"kind":"drop","from":["n{{leader}}"],"to":["n{{follower}}"],"amount":1}""");
 

@@ -85,7 +85,8 @@ public sealed class EtcdMetricsTests
     [Fact]
     public async Task A_slow_write_gets_one_line_that_blames_the_disk()
     {
-        await using var cluster = await LabCluster.StartAsync(nodes: 1);
+        await using var cluster = await LabCluster.StartAsync(
+            nodes: 1, change: options => options with { RequestTimeout = Wait.Usual });
         using var client = new EtcdClient(cluster.Servers[0].ClientUrls[0]);
         await cluster.BreakAsync("""{"kind":"slow-disk","nodes":["n1"],"amount":400}""");
 

@@ -105,13 +105,13 @@ public sealed class MirrorTests
     {
         await using var redis = await RedisServer.StartAsync();
         await using var cluster = await MirrorCluster.StartAsync(redis.Url);
-        await cluster.ProposeAsync(new LeaseGrant(7, 3), node: 1);
+        await cluster.ProposeAsync(new LeaseGrant(7, 600), node: 1); // Must not expire on a stalled machine.
         await cluster.PutAsync("here", "yes", lease: 7);
         await cluster.CaughtUpAsync();
         await redis.WaitForAsync("here", "yes");
 
         var left = (await redis.AskAsync("PTTL", "here")).Integer;
-        Assert.InRange(left, 1, 3_000 + (long)MirrorLimits.LeaseGrace.TotalMilliseconds);
+        Assert.InRange(left, 1, 600_000 + (long)MirrorLimits.LeaseGrace.TotalMilliseconds);
         Assert.Equal(-1, (await redis.AskAsync("PTTL", "kvorum:mirror:revision")).Integer);
 
         await cluster.ProposeAsync(new LeaseRevoke(7), node: 1);

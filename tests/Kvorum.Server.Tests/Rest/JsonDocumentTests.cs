@@ -151,7 +151,7 @@ public sealed partial class JsonDocumentTests
             200 no-store {"id":"n1-2","kind":"delay","from":["n1"],"to":["n2"],"nodes":[],"amount":1.5,
             "text":"delays n1 → n2 by 1.5 ms","owner":"http","started":"#Z","until":null,"missed":[]}
             """);
-        await PinAsync(lab.SendAsync(1, "GET", "/lab/status"), """
+        await PinAsync(StatusOfBothAsync(), """
             200 no-store {"nodes":[{"name":"n1","url":"http://127.0.0.1:#","pid":#,"up":true,"raft":"running",
             "paused":false},{"name":"n2","url":"http://127.0.0.1:#","pid":#,"up":true,"raft":"running","paused":false}],
             "faults":[{"id":"n1-1","kind":"partition","from":[],"to":[],"nodes":[],"groups":[["n1"],["n2"]],
@@ -171,6 +171,14 @@ public sealed partial class JsonDocumentTests
 
         Task<HttpResponseMessage> Post(string path, string? json = null) =>
             lab.SendAsync(1, "POST", path, json, (LabDoor.Header, LabDoor.HeaderValue));
+
+        // A status waits only briefly for the other node, and then shows it as down.
+        Task<HttpResponseMessage> StatusOfBothAsync() =>
+            Wait.ForAsync<HttpResponseMessage>("a response of n2", Wait.Usual, async () =>
+            {
+                var status = await lab.SendAsync(1, "GET", "/lab/status");
+                return (await status.TextAsync()).Contains("\"up\":false", StringComparison.Ordinal) ? null : status;
+            });
     }
 
     [Fact]

@@ -6,6 +6,7 @@ namespace Kvorum.SystemTests.Commands;
 
 /// <summary>What 'member' and 'leader' tell programs, on a cluster whose members really change.</summary>
 [Trait("Campaign", "sample")]
+[Trait("Leadership", "stable")]
 public sealed class MemberCommandTests
 {
     [Fact]
@@ -18,7 +19,12 @@ public sealed class MemberCommandTests
         Assert.Equal(["n1", "n2", "n3"], Names(added, "voters_after"));
 
         fresh.Start();
-        await Wait.UntilAsync("the learner is in sync", Wait.Usual, async () => await fresh.StateAsync() is not null);
+        await Wait.UntilAsync("the learner is in sync", Wait.Usual, async () =>
+        {
+            using var trial = await KvorumProcess.RunAsync(
+                ["member", "promote", fresh.Name, "--dry-run", "--endpoints", cluster.Nodes[0].ClientUrl]);
+            return trial.ExitCode == 0;
+        });
         var promoted = await JsonAsync(cluster, "member", "promote", fresh.Name);
         Assert.Contains("n4", Names(promoted, "voters_after"));
         Assert.False(promoted.GetProperty("change_in_progress").GetBoolean());

@@ -95,13 +95,11 @@ public sealed class MigrateTests
         {
             var node = await cluster.LeaderAsync();
             string[] both = ["--from", etcd.ClientUrl, "--endpoints", node.ClientUrl];
-            var busy = RunAsync(1, "not quiet", ["migrate", "cut-over", .. both]);
-            while (!busy.IsCompleted)
-            {
-                await source.PutAsync("k", "1");
-            }
 
-            await busy;
+            // A write precedes each request of the command, so no pause of this process makes the source quiet.
+            using var busy = new CuttingProxy(etcd.Url.Port) { BeforeForwarding = _ => source.PutAsync("k", "1") };
+            await RunAsync(
+                1, "not quiet", ["migrate", "cut-over", "--from", $"http://127.0.0.1:{busy.Port}", .. both[2..]]);
             await RunAsync(1, "which the target copies", ["migrate", "--from", other.ClientUrl, .. both[2..]]);
             await source.DeleteAsync("k");
             await source.CompactAsync(await source.PutAsync("later", "1"));

@@ -1,3 +1,4 @@
+using Kvorum.SystemTests.Archive;
 using Kvorum.SystemTests.Procedures;
 
 namespace Kvorum.SystemTests.Mistakes;
@@ -59,8 +60,12 @@ internal static class CommandMistakes
         new("migrate: the cut-over comes while clients still write", async s =>
         {
             s.AddOutsider().Start();
+
+            // The application may stall for the quiet time, so a write also precedes each request of the command.
+            using var writer = s.Deployment.Credentials.Connect(Credentials.Root, [s.N1.ClientUrl]);
+            using var busy = new CuttingProxy(s.N1.Port) { BeforeForwarding = _ => writer.PutAsync("busy", "yes") };
             await s.TryAsync(
-                "migrate", "cut-over", $"--from={s.N1.ClientUrl}", $"--endpoints={s.Extra.ClientUrl}",
+                "migrate", "cut-over", $"--from=http://127.0.0.1:{busy.Port}", $"--endpoints={s.Extra.ClientUrl}",
                 "--quiet-time=2s");
         })
         { Setup = Mistake.Open, Refusal = "not quiet" },

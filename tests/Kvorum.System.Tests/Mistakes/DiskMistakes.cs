@@ -85,11 +85,12 @@ internal static class DiskMistakes
         {
             await s.N3.WipeAsync();
             await s.N2.ImageAsync(to: s.N3.DataDir);
-            await s.Deployment.ServingAsync(); // Until n2 runs again, the refusal is another one.
             s.TryStart(s.N3);
         })
         {
-            Refusal = "n2.*already running", Finding = N3IsDown, Advice = "start it with an empty directory",
+            // The first refusal needs a response of n2 within a second.
+            Refusal = "n2.*already running|found that of node n2",
+            Finding = N3IsDown, Advice = "start it with an empty directory",
             Correct = s => s.N3.StartEmptyAsync(),
         },
 

@@ -53,7 +53,7 @@ internal static class Recovery
             using var file = File.OpenHandle(segment, access: FileAccess.Write);
             RandomAccess.Write(file, Enumerable.Repeat((byte)0xA5, 512).ToArray(), fileOffset: 512);
         });
-        Assert.Contains("The log is damaged", member.Log);
+        await Wait.UntilAsync("the damage in the log", Wait.Usual, () => member.Log.Contains("The log is damaged"));
     }
 
     /// <summary>Only one directory is left, and the end of its log is damaged.</summary>

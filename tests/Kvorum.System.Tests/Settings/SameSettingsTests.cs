@@ -40,6 +40,8 @@ public sealed class SameSettingsTests : IDisposable
         if (program == "Kvorum")
         {
             Assert.Equal(HttpStatusCode.OK, await RangeAsync("?kvorum"));
+            second.Signal(KvorumProcess.SigTerm);
+            await second.WaitForExitAsync(Wait.Usual); // Its warnings may still be in the pipe.
             Assert.Equal(idle.Length, second.Errors.Split('\n').Count(line => line.Contains("has no effect (")));
         }
 
