@@ -164,16 +164,44 @@ public sealed class KeyTests(ClusterFixture nodes)
         Assert.Equal(new SnapshotProgress(copy.Length, copy.Length), told[^1]);
     }
 
-    /// <summary>The call's time runs out between two rounds of attempts, so a stall cuts no attempt short.</summary>
-    private static async Task<KvorumUnavailableException> FailAsync(string endpoints, Func<KvorumClient, Task> call)
+    [Theory]
+    [InlineData(nameof(FailureCauses.UntrustedIssuer), true)]
+    [InlineData(nameof(FailureCauses.NodeDidNotStart), true)]
+    [InlineData(nameof(FailureCauses.ConnectionRefused), false)]
+    public async Task Only_a_lasting_cause_remains_after_the_last_attempt_has_timed_out(string cause, bool isLasting)
     {
-        var clock = new TestClock { HoldsTimers = true };
-        using var client = new KvorumClient(new KvorumClientOptions
+        var (attempts, clock) = (0, new TestClock { HoldsTimers = true });
+        var options = new KvorumClientOptions
         {
-            Endpoints = KvorumClientOptions.ParseEndpoints(endpoints),
-            PingInterval = Wait.Usual,
-            Time = clock,
-        });
+            Endpoints = [KvorumClientOptions.InProcessUrl],
+            ConnectInProcess = cancel =>
+            {
+                if (Interlocked.Increment(ref attempts) is 1)
+                {
+                    throw new AttemptFailedException("the first cause", Enum.Parse<FailureCauses>(cause));
+                }
+
+                clock.FireTimers();
+                return new TaskCompletionSource<Stream>().Task.WaitAsync(cancel);
+            },
+        };
+
+        var error = await FailAsync(options, clock, client => client.GetAsync("a"));
+
+        Assert.Equal(2, attempts);
+        Assert.Equal(isLasting, error.Message.Contains("the first cause", StringComparison.Ordinal));
+        Assert.Equal(isLasting, !error.IsOutage);
+    }
+
+    private static Task<KvorumUnavailableException> FailAsync(string endpoints, Func<KvorumClient, Task> call) =>
+        FailAsync(
+            new() { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) }, new() { HoldsTimers = true }, call);
+
+    /// <summary>Runs two rounds of attempts. Their timers are held, so a stall cuts no attempt short.</summary>
+    private static async Task<KvorumUnavailableException> FailAsync(
+        KvorumClientOptions options, TestClock clock, Func<KvorumClient, Task> call)
+    {
+        using var client = new KvorumClient(options with { PingInterval = Wait.Usual, Time = clock });
         var calling = call(client);
         var endPause = await clock.NextTimerAsync(Failover.RoundPause);
         clock.Advance(client.Options.Timeout);

@@ -458,8 +458,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
 
             // The last attempt may end before the same answer arrives again. A node even delays repeated refusals.
-            var isLasting =
-                known is FailureCauses.QuotaExceeded or FailureCauses.NotANode or FailureCauses.NodeDidNotStart;
+            var isLasting = known is FailureCauses.QuotaExceeded or FailureCauses.NotANode
+                or FailureCauses.UntrustedIssuer or FailureCauses.NodeDidNotStart;
             if (!(isTimedOut && isLasting))
             {
                 _problems[endpoint] = (problem, isKnown ? FailureCauses.NotANode : causes);
