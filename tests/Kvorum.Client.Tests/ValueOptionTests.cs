@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.Serialization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -72,15 +73,19 @@ public sealed class ValueOptionTests
     }
 
     [Theory]
-    [InlineData(true, true)]
-    [InlineData(true, false)]
-    [InlineData(false, true)]
-    public void Fields_in_a_converters_own_buffer_have_its_indentation(bool isIndented, bool isBufferIndented)
+    [InlineData(true, true, false)]
+    [InlineData(true, false, false)]
+    [InlineData(false, true, false)]
+    [InlineData(true, true, true)]
+    [InlineData(true, false, true)]
+    [InlineData(false, true, true)]
+    public void Fields_in_a_converters_own_buffer_have_its_indentation(
+        bool isIndented, bool isBufferIndented, bool hasOwnWriter)
     {
         var options = new JsonSerializerOptions
         {
             WriteIndented = isIndented,
-            Converters = { new QuotedConverter(isBufferIndented) },
+            Converters = { new QuotedConverter(isBufferIndented, hasOwnWriter) },
         };
         var value = (1, (new Quoted(([1], 2)), 3));
 
@@ -115,13 +120,24 @@ public sealed class ValueOptionTests
 
     internal sealed record Quoted((int[], int) Content);
 
-    internal sealed class QuotedConverter(bool isIndented) : JsonConverter<Quoted>
+    internal sealed class QuotedConverter(bool isIndented, bool hasOwnWriter) : JsonConverter<Quoted>
     {
         public override Quoted Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
             new(JsonSerializer.Deserialize<(int[], int)>(reader.GetString() ?? "", options));
 
-        public override void Write(Utf8JsonWriter writer, Quoted value, JsonSerializerOptions options) =>
-            writer.WriteStringValue(JsonSerializer.Serialize(value.Content, Own(options)));
+        public override void Write(Utf8JsonWriter writer, Quoted value, JsonSerializerOptions options)
+        {
+            if (!hasOwnWriter)
+            {
+                writer.WriteStringValue(JsonSerializer.Serialize(value.Content, Own(options)));
+                return;
+            }
+
+            var buffer = new ArrayBufferWriter<byte>();
+            using var own = new Utf8JsonWriter(buffer, new() { Indented = isIndented });
+            JsonSerializer.Serialize(own, value.Content, options);
+            writer.WriteStringValue(buffer.WrittenSpan);
+        }
 
         private JsonSerializerOptions Own(JsonSerializerOptions options) =>
             options.WriteIndented == isIndented ? options : new(options) { WriteIndented = isIndented };

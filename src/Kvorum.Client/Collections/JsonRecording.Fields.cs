@@ -23,7 +23,7 @@ internal sealed partial class JsonRecording
     private JsonSerializerOptions? _options;
 
     /// <summary>The JSON of the next field, and the writer at whose depth it is indented, if any.</summary>
-    private (byte[]? Json, Utf8JsonWriter? Owner) _field;
+    private (byte[]? Json, bool IsIndented, Utf8JsonWriter? Owner) _field;
     private int _fieldDepth;
     private int _fieldCount;
     private int _backReferences;
@@ -155,11 +155,11 @@ internal sealed partial class JsonRecording
     }
 
     /// <summary>Writes at the owner's depth. Indenting afterwards would also change a converter's raw JSON.</summary>
-    private (byte[] Json, Utf8JsonWriter? Owner) Serialize(object value, JsonTypeInfo type)
+    private (byte[] Json, bool IsIndented, Utf8JsonWriter? Owner) Serialize(object value, JsonTypeInfo type)
     {
         if (_output is not { Options.Indented: true } owner || type.Options != _options)
         {
-            return (JsonSerializer.SerializeToUtf8Bytes(value, type), null);
+            return (JsonSerializer.SerializeToUtf8Bytes(value, type), type.Options.WriteIndented, null);
         }
 
         var buffer = new ArrayBufferWriter<byte>();
@@ -174,7 +174,7 @@ internal sealed partial class JsonRecording
         try
         {
             JsonSerializer.Serialize(_output = writer, value, type);
-            return (buffer.WrittenSpan[start..].ToArray(), owner);
+            return (buffer.WrittenSpan[start..].ToArray(), true, owner);
         }
         finally
         {
@@ -182,10 +182,19 @@ internal sealed partial class JsonRecording
         }
     }
 
-    /// <summary>Inserts the field as text. Parsing it would change escapes, which identify a set's member.</summary>
+    /// <summary>Inserts the field as text if it can: parsing changes escapes, which identify a set member.</summary>
     private void Insert(Utf8JsonWriter writer)
     {
-        var (json, owner) = _field;
+        var (json, isIndented, owner) = _field;
+        if (isIndented != writer.Options.Indented && json is [(byte)'[' or (byte)'{', ..])
+        {
+            // A converter's own writer overrides the layout of the options, and only parsing can change that.
+            using var field = JsonDocument.Parse(
+                json, new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip });
+            field.WriteTo(writer);
+            return;
+        }
+
         if (owner == writer || !writer.Options.Indented)
         {
             writer.WriteRawValue(json, skipInputValidation: true);
