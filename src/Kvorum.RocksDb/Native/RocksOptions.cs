@@ -39,7 +39,7 @@ public sealed record RocksOptions
     /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
     public long ReclaimAboveBytes { get; init; } = long.MaxValue;
 
-    /// <summary>Files are not merged: the database is only open to be verified.</summary>
+    /// <summary>Disables automatic merges, as for a database that is only verified.</summary>
     internal bool IsFrozen { get; init; }
 
     private static long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Kvorum.Kv;
@@ -104,6 +105,7 @@ public sealed class MirrorTests
     public async Task A_leased_key_would_end_by_itself_some_seconds_after_its_lease()
     {
         await using var redis = await RedisServer.StartAsync();
+        var age = Stopwatch.StartNew();
         await using var cluster = await MirrorCluster.StartAsync(redis.Url);
         await cluster.ProposeAsync(new LeaseGrant(7, 600), node: 1); // Must not expire on a stalled machine.
         await cluster.PutAsync("here", "yes", lease: 7);
@@ -111,7 +113,8 @@ public sealed class MirrorTests
         await redis.WaitForAsync("here", "yes");
 
         var left = (await redis.AskAsync("PTTL", "here")).Integer;
-        Assert.InRange(left, 1, 600_000 + (long)MirrorLimits.LeaseGrace.TotalMilliseconds);
+        var full = 600_000 + (long)MirrorLimits.LeaseGrace.TotalMilliseconds;
+        Assert.InRange(left, full - age.ElapsedMilliseconds - 2_000, full); // Ticks and whole seconds round it down.
         Assert.Equal(-1, (await redis.AskAsync("PTTL", "kvorum:mirror:revision")).Integer);
 
         await cluster.ProposeAsync(new LeaseRevoke(7), node: 1);
