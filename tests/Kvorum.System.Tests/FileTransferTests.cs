@@ -21,6 +21,8 @@ public sealed class FileTransferTests
         var second = cluster.Join();
         await AgreeAsync(cluster, first, second);
         await InstalledAsync(second);
+        await Wait.UntilAsync("the sender's log", Wait.Usual, () => first.Log.Contains(": ends."));
+        Assert.DoesNotMatch("Snapshot transfer to .*: done", first.Log); // It also ends those that it gives up.
 
         second.Kill();
         second.Start();

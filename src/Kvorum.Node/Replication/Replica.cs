@@ -543,7 +543,7 @@ internal sealed class Replica
             case SnapshotTransfer transfer:
                 Log.SnapshotTransfer(
                     logger, transfer.IsSending ? "to" : "from", names.NameOrId(transfer.Peer.Value),
-                    transfer.LastIncluded.ToString(), transfer.IsDone ? "done" : "begins");
+                    $"{transfer.LastIncluded}", !transfer.IsDone ? "begins" : transfer.IsSending ? "ends" : "done");
                 if (transfer is { IsSending: true, IsDone: true })
                 {
                     _log.Snapshots.OnSent(transfer.LastIncluded);
