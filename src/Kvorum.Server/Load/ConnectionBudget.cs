@@ -173,7 +173,7 @@ internal sealed class ConnectionBudget
     /// <summary>The TLS library's buffers are outside the heap, and triple when a connection gets busy.</summary>
     private void FitContainer()
     {
-        if (_hasTls && LentBytes > 0 && _container.MakeRoom() is > 0 and var bytes)
+        if (_hasTls && _container.MakeRoom(LentBytes) is > 0 and var bytes)
         {
             _connections.Free(Math.Min(bytes, LentBytes) - _connections.ClosingBytes, LastingBytesOf);
         }

@@ -6,28 +6,46 @@ namespace Kvorum.Server;
 /// <summary>
 /// The backstop for memory outside the heap, for which Linux would kill the process. One thread at a time.
 /// </summary>
-internal sealed class ContainerLimit
+/// <param name="measure">Returns the size of the process, and the threshold of high load.</param>
+/// <param name="releaseUnused">Collects garbage, and returns free memory to the system.</param>
+internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure, Action releaseUnused)
 {
     /// <summary>The size after the last collection, while the process has stayed above the threshold since.</summary>
     private long _collectedBytes;
 
+    /// <summary>What connections held beyond the budget at the last collection.</summary>
+    private long _lentBytes;
+
+    public ContainerLimit()
+        : this(() => (AnonymousBytes(), GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes), ReleaseUnused)
+    {
+    }
+
     private delegate int MallocTrim(nuint padBytes);
 
     /// <summary>Above the runtime's threshold of high load, 90% of the container, returns all unused memory.</summary>
+    /// <param name="lentBytes">What connections hold beyond the budget.</param>
     /// <returns>What must still be freed to be a sixth below the threshold; 0 if it did nothing.</returns>
-    public long MakeRoom()
+    public long MakeRoom(long lentBytes)
     {
-        var (threshold, bytes) = (GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes, AnonymousBytes());
-        _collectedBytes = bytes < threshold ? 0 : _collectedBytes;
-
-        // A collection stops the node, so one that did not help is repeated only if the process has grown.
-        if (bytes < Math.Max(threshold, _collectedBytes + (threshold / 32)))
+        // The memory of closed connections stays resident until the next collection.
+        var closedBytes = Math.Max(0, _lentBytes - lentBytes);
+        if (lentBytes == 0 && closedBytes == 0)
         {
             return 0;
         }
 
-        ReleaseUnused();
-        _collectedBytes = AnonymousBytes();
+        var (bytes, threshold) = measure();
+        _collectedBytes = bytes < threshold ? 0 : _collectedBytes;
+
+        // A collection stops the node, so one that did not help is repeated only after growth or closed connections.
+        if (bytes < Math.Max(threshold, _collectedBytes - closedBytes + (threshold / 32)))
+        {
+            return 0;
+        }
+
+        releaseUnused();
+        (_collectedBytes, _lentBytes) = (measure().Bytes, lentBytes);
         return Math.Max(0, _collectedBytes - (threshold / 6 * 5));
     }
 
