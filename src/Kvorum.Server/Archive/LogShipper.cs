@@ -56,7 +56,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             (_tip, hasWork) = (Resume(cancel), true);
         }
 
-        var hasMore = hasWork && Ship(_tip, cancel);
+        var hasMore = hasWork && Ship(_tip, target.Node.Marks.After(_tip.Last), cancel);
         if (hasWork && !hasMore && target.Time.GetElapsedTime(_writtenAt) >= HeartbeatInterval)
         {
             Beat(_tip, cancel);
@@ -69,30 +69,49 @@ internal sealed class LogShipper(ArchiveTarget target)
             : TimeSpan.FromTicks(Math.Clamp(untilBeat.Ticks, PauseMin.Ticks, target.Settings.Interval.Ticks));
     }
 
-    /// <summary>Ends with a time mark, so that every moment until the node stopped can be restored.</summary>
+    /// <summary>Archives what is waiting, so that every moment before this call can be restored.</summary>
     public void Stop(CancellationToken cancel)
     {
-        if (Finish(cancel) is { } tip && target.Node.Status is { Role: NodeRole.Leader } status && status.Term == _term)
+        if (_tip is null || !_store.Exists(_tip.Name, cancel))
+        {
+            return;
+        }
+
+        ShipAll(cancel);
+        if (target.Node.Status is { Role: NodeRole.Leader } status && status.Term == _term)
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
             limit.CancelAfter(LastBeatMax);
-            Beat(tip, limit.Token);
+            Beat(_tip, limit.Token);
+
+            // An entry that was applied meanwhile prevents the time mark, and its own time serves instead.
+            ShipAll(cancel);
+        }
+    }
+
+    /// <summary>Ships the entries that are applied now, in as many files as they need.</summary>
+    private void ShipAll(CancellationToken cancel)
+    {
+        var applied = target.Node.Marks.After(0);
+        while (_tip is { } tip && Ship(tip, applied.SkipWhile(mark => mark.Index <= tip.Last), cancel))
+        {
+            cancel.ThrowIfCancellationRequested();
+            if (_tip == tip)
+            {
+                cancel.WaitHandle.WaitOne(PauseMin); // This node's disk does not have them yet.
+            }
         }
     }
 
     /// <summary>Ships what this node committed as the leader, in case no other follows it.</summary>
-    /// <returns>The last file; null if this node was not writing.</returns>
-    private ArchiveFile? Finish(CancellationToken cancel)
+    private void Finish(CancellationToken cancel)
     {
         try
         {
-            if (_tip is not { } tip || !_store.Exists(tip.Name, cancel))
+            if (_tip is { } tip && _store.Exists(tip.Name, cancel))
             {
-                return null;
+                Ship(tip, target.Node.Marks.After(tip.Last), cancel);
             }
-
-            Ship(tip, cancel);
-            return _tip;
         }
         finally
         {
@@ -199,10 +218,10 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
     }
 
-    private bool Ship(ArchiveFile tip, CancellationToken cancel)
+    private bool Ship(ArchiveFile tip, IEnumerable<LogMark> applied, CancellationToken cancel)
     {
         var (node, bytes) = (target.Node, 0L);
-        LogMark[] waiting = [.. node.Marks.After(tip.Last).TakeWhile(mark => mark.Term <= _term)];
+        LogMark[] waiting = [.. applied.TakeWhile(mark => mark.Term <= _term)];
         LogMark[] marks = [.. waiting.TakeWhile(mark => (bytes += mark.Bytes) - mark.Bytes < SegmentBytes)];
         if (marks is not [.., var end])
         {

@@ -40,6 +40,8 @@ internal sealed class ArchivingNode : IArchiveStore
 
     public bool MayWrite { get; set; } = true;
 
+    public Action? BeforePut { get; set; }
+
     public int Requests { get; private set; }
 
     public ArchiveStatus Status => _target.Progress.Status();
@@ -82,9 +84,15 @@ internal sealed class ArchivingNode : IArchiveStore
 
     public async Task PutAsync()
     {
-        await Server.Node.ProposeAsync(new Put("key"u8.ToArray(), new byte[1]), TestNode.Patience, Cancel);
-        _target.CatchUp(Cancel);
+        await WriteAsync(bytes: 1);
         Step();
+    }
+
+    /// <summary>Leaves the write for a later step.</summary>
+    public async Task WriteAsync(int bytes)
+    {
+        await Server.Node.ProposeAsync(new Put("key"u8.ToArray(), new byte[bytes]), TestNode.Patience, Cancel);
+        _target.CatchUp(Cancel);
     }
 
     public IReadOnlyList<string> ListFolders(string folder, CancellationToken cancel) =>
@@ -97,8 +105,11 @@ internal sealed class ArchivingNode : IArchiveStore
 
     public Stream Open(string name, CancellationToken cancel) => Store.Open(name, cancel);
 
-    public void Put(string name, Stream content, CancellationToken cancel) =>
+    public void Put(string name, Stream content, CancellationToken cancel)
+    {
+        BeforePut?.Invoke();
         (MayWrite ? Store : throw new IOException("Read-only file system")).Put(name, content, cancel);
+    }
 
     public void Delete(string name, CancellationToken cancel) =>
         (MayDelete ? Store : throw new DeleteRefusedException("Access denied")).Delete(name, cancel);

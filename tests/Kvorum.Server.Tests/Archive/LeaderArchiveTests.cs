@@ -201,4 +201,35 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
 
         Assert.InRange(timeline.Survey(Cancel).Periods[^1].EndTime, stop, long.MaxValue);
     }
+
+    [Fact]
+    public async Task An_orderly_stop_archives_a_backlog_of_three_files()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        var timeline = node.Timeline;
+        for (var i = 0; i < 40; i++)
+        {
+            await node.WriteAsync(bytes: 1_000_000);
+        }
+
+        node.Shipper.Stop(Cancel);
+
+        Assert.Equal(42, Assert.Single(timeline.Survey(Cancel).Periods).End.Revision);
+    }
+
+    [Fact]
+    public async Task An_orderly_stop_covers_its_time_and_ends_although_writes_continue()
+    {
+        var node = await _rig.StartAsync(_rig.Production);
+        var timeline = node.Timeline;
+        await node.WriteAsync(bytes: 1);
+        node.BeforePut = () => node.WriteAsync(bytes: 1).GetAwaiter().GetResult();
+        var stop = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+        node.Shipper.Stop(Cancel);
+
+        var period = Assert.Single(timeline.Survey(Cancel).Periods);
+        Assert.InRange(period.End.Revision, 4, long.MaxValue);
+        Assert.InRange(period.EndTime, stop, long.MaxValue);
+    }
 }
