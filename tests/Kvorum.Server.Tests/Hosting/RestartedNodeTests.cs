@@ -1,6 +1,5 @@
 using System.Text;
 using Kvorum.Node;
-using Kvorum.Server.Tests.Peers;
 
 namespace Kvorum.Server.Tests.Hosting;
 
@@ -19,7 +18,7 @@ public sealed class RestartedNodeTests
         if (stop != "orderly")
         {
             await cluster.Servers[1].StopAsync();
-            await Wait.UntilAsync("the file", TestNode.Patience, () => IsSaved(options));
+            await Survivor.WaitUntilSavedAsync(cluster.Url(1, "/"), options.DataPath);
             options = Crashed(options);
         }
 

@@ -187,12 +187,7 @@ internal static class RestoreMistakes
         if (isKilled)
         {
             // A node that is killed in the same moment as its peers cannot know what it had applied.
-            var applied = new FileInfo(Path.Combine(s.N1.DataDir, "applied"));
-            await Wait.UntilAsync("n1 to notice that its quorum is lost", Wait.Usual, () =>
-            {
-                applied.Refresh();
-                return applied is { Exists: true, Length: > 0 };
-            });
+            await Survivor.WaitUntilSavedAsync(new Uri(s.N1.ClientUrl), s.N1.DataDir);
             s.N1.Process.Kill();
         }
 
