@@ -40,6 +40,19 @@ public sealed class ContainerLimitTests
         Assert.False(Collects(255, lent: 0));
     }
 
+    [Theory]
+    [InlineData(180, 0)]
+    [InlineData(190, 0)]
+    [InlineData(240, 50)]
+    public void Connections_must_free_only_what_the_collection_did_not(long sizeAfter, long toFree)
+    {
+        _size = 250;
+        var limit = new ContainerLimit(() => (_size, 230), () => _size = sizeAfter);
+
+        Assert.Equal(toFree, limit.MakeRoom(lentBytes: 60));
+        Assert.Equal(0, limit.MakeRoom(lentBytes: 60));
+    }
+
     private bool Collects(long size, long lent)
     {
         (_size, _collections) = (size, 0);
