@@ -21,6 +21,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
     {
         ProblemWriter.ForbidSniffing(http.Response);
         var span = Spans.IsOn ? StartSpan(http) : null;
+        var isAborted = false;
         try
         {
             using var request = new ClientRequest(gate, http, FrontEnd.Http, MemoryUse.Requests);
@@ -56,7 +57,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
-            // The caller is gone; there is nobody to answer.
+            isAborted = true; // The caller is gone; there is nobody to answer.
         }
         catch (Exception e)
         {
@@ -67,7 +68,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         }
         finally
         {
-            span?.EndHttp(http);
+            span?.EndHttp(http, isAborted);
         }
     }
 

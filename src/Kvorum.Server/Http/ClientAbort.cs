@@ -1,8 +1,9 @@
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
-/// <summary>Distinguishes a client's abort from a failure of the server.</summary>
+/// <summary>Distinguishes a request that either side has aborted from a failure of the server.</summary>
 internal static class ClientAbort
 {
     /// <remarks>
@@ -11,6 +12,11 @@ internal static class ClientAbort
     /// </remarks>
     public static bool Caused(Exception failure, HttpContext http)
     {
+        if (failure is ConnectionAbortedException or { InnerException: ConnectionAbortedException })
+        {
+            return true; // The node has closed the connection.
+        }
+
         try
         {
             if (failure is IOException and not BadHttpRequestException && http.Request.BodyReader.TryRead(out var read))

@@ -46,9 +46,9 @@ internal static class RequestSpans
         span.Stop();
     }
 
-    public static void EndHttp(this Activity span, HttpContext http)
+    public static void EndHttp(this Activity span, HttpContext http, bool isAborted)
     {
-        var status = !http.Response.HasStarted && http.RequestAborted.IsCancellationRequested
+        var status = !http.Response.HasStarted && (isAborted || http.RequestAborted.IsCancellationRequested)
             ? StatusCodes.Status499ClientClosedRequest
             : http.Response.StatusCode;
         span.SetTag("http.response.status_code", status);

@@ -154,7 +154,7 @@ internal sealed class JsonGateway
         {
             call?.Dispose();
             counters.CountHandled(code, call);
-            span?.EndHttp(http);
+            span?.EndHttp(http, isAborted: code is GrpcStatusCode.Canceled);
         }
     }
 
@@ -181,7 +181,7 @@ internal sealed class JsonGateway
             call.Succeeded = true;
         }
         catch (Exception failure) when (failure is WebSocketException || pipe is { IsClosed: true }
-            || http.RequestAborted.IsCancellationRequested)
+            || ClientAbort.Caused(failure, http))
         {
             code = GrpcStatusCode.Canceled;
         }
