@@ -82,6 +82,13 @@ internal sealed class ArchivingNode : IArchiveStore
         _watch.Step(guard.Token);
     }
 
+    public void Stop()
+    {
+        using var guard = CancellationTokenSource.CreateLinkedTokenSource(Cancel);
+        guard.CancelAfter(4 * Wait.Usual);
+        Shipper.Stop(guard.Token);
+    }
+
     public async Task PutAsync()
     {
         await WriteAsync(bytes: 1);

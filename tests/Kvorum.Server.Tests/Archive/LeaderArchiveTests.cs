@@ -197,7 +197,7 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
         _rig.Pass(TimeSpan.FromSeconds(3), node);
         var stop = _rig.Clock.GetUtcNow().ToUnixTimeMilliseconds();
 
-        node.Shipper.Stop(Cancel);
+        node.Stop();
 
         Assert.InRange(timeline.Survey(Cancel).Periods[^1].EndTime, stop, long.MaxValue);
     }
@@ -212,13 +212,18 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
             await node.WriteAsync(bytes: 1_000_000);
         }
 
-        node.Shipper.Stop(Cancel);
+        _rig.Pass(TimeSpan.FromSeconds(3));
+        var stop = _rig.Clock.GetUtcNow().ToUnixTimeMilliseconds();
 
-        Assert.Equal(42, Assert.Single(timeline.Survey(Cancel).Periods).End.Revision);
+        node.Stop();
+
+        var period = Assert.Single(timeline.Survey(Cancel).Periods);
+        Assert.Equal(42, period.End.Revision);
+        Assert.InRange(period.EndTime, stop, long.MaxValue);
     }
 
     [Fact]
-    public async Task An_orderly_stop_covers_its_time_and_ends_although_writes_continue()
+    public async Task An_orderly_stop_covers_its_time_although_writes_continue()
     {
         var node = await _rig.StartAsync(_rig.Production);
         var timeline = node.Timeline;
@@ -226,7 +231,7 @@ public sealed class LeaderArchiveTests : IAsyncDisposable
         node.BeforePut = () => node.WriteAsync(bytes: 1).GetAwaiter().GetResult();
         var stop = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
 
-        node.Shipper.Stop(Cancel);
+        node.Stop();
 
         var period = Assert.Single(timeline.Survey(Cancel).Periods);
         Assert.InRange(period.End.Revision, 4, long.MaxValue);
