@@ -62,11 +62,19 @@ internal sealed class Sandbox : IDisposable
     }
 
     /// <summary>Runs a line as a person would type it there, in the root of the repository.</summary>
-    public Task<(int Code, string Output)> RunAsync(string line) => Tool.TryRunAsync(
-        CommandLimit,
-        "nsenter",
-        ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],
-        _environment);
+    public async Task<(int Code, string Output)> RunAsync(string line)
+    {
+        try
+        {
+            return await EnterAsync(line);
+        }
+        catch (TimeoutException e)
+        {
+            // The ages of the processes tell a slow command from one that hangs.
+            var (_, processes) = await EnterAsync("ps -eo etimes,stat,wchan:20,args --columns 120");
+            throw new TimeoutException($"{e.Message}\n{processes}");
+        }
+    }
 
     /// <summary>Starts a program there. It is the only child of the returned process.</summary>
     public KvorumProcess Start(IEnumerable<string> command) =>
@@ -85,4 +93,10 @@ internal sealed class Sandbox : IDisposable
 
         _outer.Dispose();
     }
+
+    private Task<(int Code, string Output)> EnterAsync(string line) => Tool.TryRunAsync(
+        CommandLimit,
+        "nsenter",
+        ["--target", _pid, "--net", "--mount", "--pid", "bash", "-c", $"cd '{Repository.Root}' && {line}"],
+        _environment);
 }

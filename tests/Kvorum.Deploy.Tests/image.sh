@@ -11,7 +11,7 @@ set -euo pipefail
 folder=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-# runc, vfs and the limits: containers start with these also inside of another container or a small virtual machine.
+# runc and the limits: containers start with these also inside of another container or a small virtual machine.
 cat > "$folder/containers.conf" << CONF
 [containers]
 default_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]
@@ -25,12 +25,21 @@ network_config_dir = "$folder/networks"
 CONF
 cat > "$folder/storage.conf" << CONF
 [storage]
-driver = "vfs"
+driver = "overlay"
 graphroot = "$folder/store"
 runroot = "$folder/run"
 CONF
 export CONTAINERS_CONF="$folder/containers.conf" CONTAINERS_STORAGE_CONF="$folder/storage.conf"
 export BUILDAH_FORMAT=docker # The other format has no health checks.
+
+# Its mounts end with it, also when it is killed.
+podman() { unshare --mount podman "$@"; }
+
+# vfs works on any file system, but copies the whole image for each layer and each container.
+if ! podman images > /dev/null; then
+  rm -rf "${folder:?}"/{store,run}
+  sed -i 's/^driver = .*/driver = "vfs"/' "$CONTAINERS_STORAGE_CONF"
+fi
 
 # import_image NAME ROOT
 import_image() {
