@@ -40,7 +40,9 @@ public sealed class ClientAbortTests
                 default: http.Features.GetRequiredFeature<IConnectionLifetimeFeature>().Abort(); break;
             }
 
-            var failure = await Assert.ThrowsAnyAsync<Exception>(() => reading);
+            Exception failure = (protocol, abort) is (HttpProtocols.Http2, "client" or "connection")
+                ? await Assert.ThrowsAsync<IOException>(() => reading)
+                : await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading);
             await reset.CancelAsync();
             verdicts.SetResult((ofOtherError, ClientAbort.Caused(failure, http)));
         });
@@ -53,9 +55,11 @@ public sealed class ClientAbortTests
         };
         client.DefaultRequestHeaders.ExpectContinue = true; // Flushes the headers.
         using var endless = new StreamContent(new Pipe().Reader.AsStream());
-        await Assert.ThrowsAnyAsync<Exception>(
+        var error = await Record.ExceptionAsync(
             () => client.PostAsync(new Uri(app.Urls.Single()), endless, reset.Token));
 
+        Assert.True(
+            (error, abort) is (OperationCanceledException, _) or (HttpRequestException, not "client"), $"{error}");
         Assert.Equal((false, true), await verdicts.Task.WaitAsync(Wait.Usual, cancel));
     }
 
