@@ -118,7 +118,6 @@ public sealed class DataDirectory : IDisposable
         IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote)
     {
         ArgumentOutOfRangeException.ThrowIfZero(newIncarnation);
-        disk.CreateDirectory(path);
         var directory = new DataDirectory(disk, path, TakeLock(disk, path));
         try
         {
@@ -316,8 +315,10 @@ public sealed class DataDirectory : IDisposable
 
     public void Dispose() => _lock.Dispose();
 
-    private static IDisposable TakeLock(IDisk disk, string path)
+    /// <exception cref="DataDirectoryException">The directory is in use; the message names the owner.</exception>
+    public static IDisposable TakeLock(IDisk disk, string path)
     {
+        disk.CreateDirectory(path);
         var lockPath = System.IO.Path.Combine(path, LockName);
         if (disk.TryLock(lockPath) is { } held)
         {

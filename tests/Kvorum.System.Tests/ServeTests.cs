@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.Sockets;
 
 namespace Kvorum.SystemTests;
@@ -18,8 +17,8 @@ public sealed class ServeTests
             "serve", "--name", owner.Name, "--data-dir", owner.DataDir,
             "--listen-client-urls", $"http://127.0.0.1:{port}", "--listen-peer-urls", $"http://127.0.0.1:{port + 1}");
         Assert.Equal(1, await second.WaitForExitAsync(Wait.Usual));
-        Assert.Contains(owner.DataDir, second.Errors, StringComparison.Ordinal);
-        Assert.Contains(owner.Process.Pid.ToString(CultureInfo.InvariantCulture), second.Errors, StringComparison.Ordinal);
+        var expected = $"{owner.DataDir} is in use by another process (pid {owner.Process.Pid})";
+        Assert.True(second.Errors.Contains(expected, StringComparison.Ordinal), second.Errors);
         Assert.True(owner.IsRunning);
         await owner.PutAsync("still", "serving");
     });

@@ -113,6 +113,7 @@ public sealed partial class KvorumServer
         var server = new KvorumServer(host, context, sources, selfCheck, clients, watch, tls, loggers);
         try
         {
+            NodeStart.RestoreNote(options.DataPath, note);
             host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             host.AdmitsPeer = context.Connections.AdmitsPeer;
             await host.ListenAsync(cancel).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
@@ -27,6 +28,15 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
         return options;
     }
 
+    /// <summary>A simultaneous first start may have replaced the note before this node opened the directory.</summary>
+    public static void RestoreNote(string dataPath, MemberNote note)
+    {
+        if (MemberNote.Load(dataPath)?.ClusterId != note.ClusterId)
+        {
+            note.Save(dataPath);
+        }
+    }
+
     /// <summary>Reads the directory's state, and takes the one case that matches it.</summary>
     /// <returns>Who the node is.</returns>
     /// <exception cref="IOException">The directory or the cluster refuses this node, or no member responds.</exception>
@@ -49,22 +59,39 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
                 await ForceAsync(found, isInterrupted: true, cancel).ConfigureAwait(false),
             var (refusal, _) => throw new IOException(ReasonFor(refusal, state)),
         };
-        ForcedCluster.NoteFlag(options);
-        note = await _identity.RequireNoDuplicateAsync(note, state.HasIdentity, cancel).ConfigureAwait(false);
+        using (Lock())
+        {
+            ForcedCluster.NoteFlag(options);
+            note = await _identity.RequireNoDuplicateAsync(note, state.HasIdentity, cancel).ConfigureAwait(false);
+        }
+
         return await Renaming.ApplyAsync(options, note, logger).ConfigureAwait(false);
+
+        MemberNote Create(MemberNote created)
+        {
+            using var held = Lock();
+            if (DirectoryState.Read(options.DataPath) is { Note: { } other } now
+                && (other.Node, now.HasIdentity) != (state.Note?.Node, state.HasIdentity))
+            {
+                throw new IOException(
+                    $"{options.DataPath}: another process has just created node {other.Name} there. Each node needs "
+                    + "its own data directory.");
+            }
+
+            created.Save(options.DataPath);
+            WalLock = WalDirectory.Claim(options);
+            return created;
+        }
     }
 
     private MemberNote Initial() => MemberNote.Initial(options, snapshot: null);
 
-    private MemberNote Create(MemberNote note)
-    {
-        note.Save(options.DataPath);
-        WalLock = WalDirectory.Claim(options);
-        return note;
-    }
+    /// <summary>Protects a running node's files. Steps that open the node take this lock themselves.</summary>
+    private IDisposable Lock() => DataDirectory.TakeLock(new FileDisk(), options.DataPath);
 
     private async Task<MemberNote> RestartAsync(MemberNote note, CancellationToken cancel)
     {
+        using var held = Lock();
         WalLock = WalDirectory.Claim(options);
         _identity.ForgetRefusedForce(note);
         if (_identity.IsFirstStart(note))
@@ -88,7 +115,11 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
 
     private Task<MemberNote> ForceAsync(MemberNote note, bool isInterrupted, CancellationToken cancel)
     {
-        WalLock ??= WalDirectory.Claim(options);
+        using (Lock())
+        {
+            WalLock ??= WalDirectory.Claim(options);
+        }
+
         return ForcedCluster.ConvertAsync(
             options, note, isInterrupted, next => _identity.RequireNoPredecessorAsync(next, isForced: true, cancel),
             logger);

@@ -1,4 +1,5 @@
 using Kvorum.Node;
+using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -34,6 +35,7 @@ internal static class Renaming
             : member.Name == options.Name ? member.RenamedTo(member.Node.ToString("x16", null))
             : member);
         var renamed = note with { Name = options.Name, Members = [.. members] };
+        using var held = DataDirectory.TakeLock(new FileDisk(), options.DataPath);
         renamed.Save(options.DataPath);
         logger.Renamed(note.Name, options.Name);
         return renamed;
