@@ -115,10 +115,16 @@ public sealed class DataDirectory : IDisposable
     /// In use (names the owner), of another cluster or node, or unreadable.
     /// </exception>
     public static DataDirectory Open(
-        IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote)
+        IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote) =>
+        Open(disk, path, clusterId, node, newIncarnation, ownerNote, held: null);
+
+    /// <summary>Takes over <paramref name="held"/>, the result of <see cref="TakeLock"/>, unless it is null.</summary>
+    public static DataDirectory Open(
+        IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote,
+        IDisposable? held)
     {
         ArgumentOutOfRangeException.ThrowIfZero(newIncarnation);
-        var directory = new DataDirectory(disk, path, TakeLock(disk, path));
+        var directory = new DataDirectory(disk, path, held ?? TakeLock(disk, path));
         try
         {
             // Nothing is written before the version is known.

@@ -218,6 +218,9 @@ public sealed record NodeOptions
     /// <summary>Hooks for fault injection. Default: null, for none.</summary>
     public NodeLab? Lab { get; init; }
 
+    /// <summary>Gives the node the directory's lock, if its host holds it already.</summary>
+    internal Func<IDisposable?>? TakeOverLock { get; init; }
+
     /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
     internal ReplicaObserver? Observer { get; init; }
 

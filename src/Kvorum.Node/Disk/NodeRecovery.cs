@@ -92,7 +92,8 @@ internal sealed class NodeRecovery : IDisposable
     {
         var node = new NodeId(options.Node);
         var directory = DataDirectory.Open(
-            disk, options.DataPath, options.ClusterId, node, newIncarnation, options.OwnerNote);
+            disk, options.DataPath, options.ClusterId, node, newIncarnation, options.OwnerNote,
+            options.TakeOverLock?.Invoke());
         Wal? wal = null;
         IEngine? engine = null;
         try

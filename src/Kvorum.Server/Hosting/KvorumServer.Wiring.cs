@@ -57,13 +57,20 @@ public sealed partial class KvorumServer
         Listeners.RequireFree("listen-metrics-urls", options.ClientPort.MetricsUrls);
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
+        using var held = new StartLock(options.DataPath);
+        if (DirectoryState.Read(options.DataPath).HasIdentity)
+        {
+            held.Take(); // A new directory is locked later, so that a refused join leaves nothing behind.
+        }
+
         var tls = new ServerTls(options, logger, jobs.ClockFor(Job.CertificateReload));
-        var start = new NodeStart(options, tls, logger, time);
+        var start = new NodeStart(options, held, tls, logger, time);
         try
         {
             var audit = AuditLog.Open(options.Auth, jobs, logger, time);
             var note = await start.RunAsync(cancel).ConfigureAwait(false);
-            var server = await StartAsync(options, note, audit, tls, jobs, loggers, time, cancel).ConfigureAwait(false);
+            var server = await StartAsync(options, note, held, audit, tls, jobs, loggers, time, cancel)
+                .ConfigureAwait(false);
             server._walLock = start.WalLock;
             return server;
         }
@@ -76,15 +83,15 @@ public sealed partial class KvorumServer
     }
 
     private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, MemberNote note, AuditLog? audit, ServerTls tls, JobRunner jobs, ILoggerFactory loggers,
-        TimeProvider time, CancellationToken cancel)
+        ServerOptions options, MemberNote note, StartLock held, AuditLog? audit, ServerTls tls, JobRunner jobs,
+        ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
         var lab = options.Lab is null ? null : new FaultLab(options, recording, jobs, logger, time);
         var exchange = new IdentityExchange(options, note);
         var host = new NodeHost(
-            options, () => OpenNode(options, note, tls, exchange, recording, lab, jobs, loggers, time))
+            options, () => OpenNode(options, note, held, tls, exchange, recording, lab, jobs, loggers, time))
         {
             Lab = lab,
         };
@@ -113,7 +120,6 @@ public sealed partial class KvorumServer
         var server = new KvorumServer(host, context, sources, selfCheck, clients, watch, tls, loggers);
         try
         {
-            NodeStart.RestoreNote(options.DataPath, note);
             host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             host.AdmitsPeer = context.Connections.AdmitsPeer;
             await host.ListenAsync(cancel).ConfigureAwait(false);
@@ -169,8 +175,8 @@ public sealed partial class KvorumServer
 
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
     private static NodeHost.Parts OpenNode(
-        ServerOptions options, MemberNote note, ServerTls tls, IdentityExchange exchange, Recording recording,
-        FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
+        ServerOptions options, MemberNote note, StartLock held, ServerTls tls, IdentityExchange exchange,
+        Recording recording, FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var transport = new PeerTransport(
             new PeerTransportOptions
@@ -191,6 +197,7 @@ public sealed partial class KvorumServer
             PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
             Recording = recording,
             Lab = lab?.Disk.Lab,
+            TakeOverLock = held.HandOver,
         };
         var node = KvorumNode.Open(settings, lab?.Around(transport) ?? transport, lab?.Clock ?? time, loggers);
         return new(node, transport, Listeners.BuildPeers(options.ListenPeerUrls, transport, loggers));

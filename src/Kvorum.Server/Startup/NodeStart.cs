@@ -1,10 +1,10 @@
-using Kvorum.Storage;
+using Kvorum.Node;
 using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
 /// <summary>Brings a data directory into the state in which a node opens it.</summary>
-internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
+internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls tls, ILogger logger, TimeProvider time)
 {
     private readonly IdentityCheck _identity = new(options, tls, logger);
 
@@ -26,15 +26,6 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
         DataPathCheck.BeforeStart(options, logger);
         WalDirectory.Check(options);
         return options;
-    }
-
-    /// <summary>A simultaneous first start may have replaced the note before this node opened the directory.</summary>
-    public static void RestoreNote(string dataPath, MemberNote note)
-    {
-        if (MemberNote.Load(dataPath)?.ClusterId != note.ClusterId)
-        {
-            note.Save(dataPath);
-        }
     }
 
     /// <summary>Reads the directory's state, and takes the one case that matches it.</summary>
@@ -59,26 +50,27 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
                 await ForceAsync(found, isInterrupted: true, cancel).ConfigureAwait(false),
             var (refusal, _) => throw new IOException(ReasonFor(refusal, state)),
         };
-        using (Lock())
-        {
-            ForcedCluster.NoteFlag(options);
-            note = await _identity.RequireNoDuplicateAsync(note, state.HasIdentity, cancel).ConfigureAwait(false);
-        }
-
-        return await Renaming.ApplyAsync(options, note, logger).ConfigureAwait(false);
+        held.Take();
+        ForcedCluster.NoteFlag(options);
+        note = await _identity.RequireNoDuplicateAsync(note, state.HasIdentity, cancel).ConfigureAwait(false);
+        return await Renaming.ApplyAsync(options, note, held, logger).ConfigureAwait(false);
 
         MemberNote Create(MemberNote created)
         {
-            using var held = Lock();
-            if (DirectoryState.Read(options.DataPath) is { Note: { } other } now
-                && (other.Node, now.HasIdentity) != (state.Note?.Node, state.HasIdentity))
+            held.Take();
+            if (!state.HasIdentity && DirectoryState.Read(options.DataPath).HasIdentity)
             {
                 throw new IOException(
-                    $"{options.DataPath}: another process has just created node {other.Name} there. Each node needs "
-                    + "its own data directory.");
+                    $"{options.DataPath}: another process has just created a node there. Each node needs its own "
+                    + "data directory.");
             }
 
-            created.Save(options.DataPath);
+            // Opening the node refuses another identity. If that was saved, the right settings would be refused too.
+            if (!state.HasIdentity || ClusterConversion.OwnerOf(options.DataPath) == (created.ClusterId, created.Node))
+            {
+                created.Save(options.DataPath);
+            }
+
             WalLock = WalDirectory.Claim(options);
             return created;
         }
@@ -86,12 +78,9 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
 
     private MemberNote Initial() => MemberNote.Initial(options, snapshot: null);
 
-    /// <summary>Protects a running node's files. Steps that open the node take this lock themselves.</summary>
-    private IDisposable Lock() => DataDirectory.TakeLock(new FileDisk(), options.DataPath);
-
     private async Task<MemberNote> RestartAsync(MemberNote note, CancellationToken cancel)
     {
-        using var held = Lock();
+        held.Take();
         WalLock = WalDirectory.Claim(options);
         _identity.ForgetRefusedForce(note);
         if (_identity.IsFirstStart(note))
@@ -115,11 +104,8 @@ internal sealed class NodeStart(ServerOptions options, ServerTls tls, ILogger lo
 
     private Task<MemberNote> ForceAsync(MemberNote note, bool isInterrupted, CancellationToken cancel)
     {
-        using (Lock())
-        {
-            WalLock ??= WalDirectory.Claim(options);
-        }
-
+        WalLock ??= WalDirectory.Claim(options);
+        held.HandOver()?.Dispose(); // Each step of the conversion takes the lock itself.
         return ForcedCluster.ConvertAsync(
             options, note, isInterrupted, next => _identity.RequireNoPredecessorAsync(next, isForced: true, cancel),
             logger);

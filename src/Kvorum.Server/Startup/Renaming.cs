@@ -1,5 +1,4 @@
 using Kvorum.Node;
-using Kvorum.Storage;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -12,15 +11,17 @@ namespace Kvorum.Server;
 internal static class Renaming
 {
     /// <exception cref="IOException">Another member has the name, or the directory cannot be opened.</exception>
-    public static async Task<MemberNote> ApplyAsync(ServerOptions options, MemberNote note, ILogger logger)
+    public static async Task<MemberNote> ApplyAsync(
+        ServerOptions options, MemberNote note, StartLock held, ILogger logger)
     {
         if (note.Name == options.Name)
         {
             return note;
         }
 
-        var names = await NamesAsync(NodeSettings.Of(options with { Name = note.Name }, note), note)
-            .ConfigureAwait(false);
+        var settings = NodeSettings.Of(options with { Name = note.Name }, note) with { TakeOverLock = held.HandOver };
+        var names = await NamesAsync(settings, note).ConfigureAwait(false);
+        held.Take();
         if (names.Contains(options.Name))
         {
             throw new IOException(
@@ -35,7 +36,6 @@ internal static class Renaming
             : member.Name == options.Name ? member.RenamedTo(member.Node.ToString("x16", null))
             : member);
         var renamed = note with { Name = options.Name, Members = [.. members] };
-        using var held = DataDirectory.TakeLock(new FileDisk(), options.DataPath);
         renamed.Save(options.DataPath);
         logger.Renamed(note.Name, options.Name);
         return renamed;

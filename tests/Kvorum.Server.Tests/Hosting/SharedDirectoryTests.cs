@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Logging.Abstractions;
-
 namespace Kvorum.Server.Tests.Hosting;
 
 /// <summary>A start that is refused leaves the files of the directory's owner as they are.</summary>
@@ -33,7 +30,7 @@ public sealed class SharedDirectoryTests
 
     [Theory]
     [InlineData(true, "is in use by another process")]
-    [InlineData(false, "another process has just created node n1 there")]
+    [InlineData(false, "another process has just created a node there")]
     public async Task A_node_that_waits_to_join_does_not_replace_one_that_started_meanwhile(bool runs, string refusal)
     {
         await using var cluster = new TestCluster(3);
@@ -56,19 +53,43 @@ public sealed class SharedDirectoryTests
         Assert.Equal(first.Node.Status.Node, (await cluster.StartAsync(owner)).Node.Status.Node);
     }
 
-    [Fact]
-    public async Task The_winner_of_two_first_starts_can_start_again()
+    [Theory]
+    [InlineData("n1")]
+    [InlineData("n2")]
+    public async Task One_of_two_simultaneous_first_starts_wins_and_can_start_again(string name)
     {
         await using var cluster = new TestCluster(2);
-        var (owner, loser) = (Alone(cluster, 1, "n1"), Alone(cluster, 2, "n1"));
-        using var loggers = new BeforeOpening(() => MemberNote.Initial(loser, snapshot: null).Save(loser.DataPath));
+        ServerOptions[] both = [Alone(cluster, 1, "n1"), Alone(cluster, 2, name)];
 
-        await using var first = await KvorumServer.StartAsync(owner, loggers, TestContext.Current.CancellationToken);
+        var errors = await Task.WhenAll(
+            both.Select(async options => await Record.ExceptionAsync(() => cluster.StartAsync(options))));
+
+        Assert.IsAssignableFrom<IOException>(Assert.Single(errors, error => error is not null));
+        var winner = Assert.Single(cluster.Servers);
+        await winner.StopAsync();
+        var again = await cluster.StartAsync(both[Array.IndexOf(errors, null)]);
+        Assert.Equal(winner.Node.Status.ClusterId, again.Node.Status.ClusterId);
+    }
+
+    [Theory]
+    [InlineData(2, "n1", false)]
+    [InlineData(1, "n2", false)]
+    [InlineData(2, "n1", true)]
+    public async Task Only_the_right_settings_replace_a_lost_note(int ports, string name, bool forces)
+    {
+        await using var cluster = new TestCluster(2);
+        var owner = Alone(cluster, 1, "n1");
+        var first = await cluster.StartAsync(owner);
         await first.StopAsync();
+        File.Delete(Path.Combine(owner.DataPath, MemberNote.FileName));
 
-        Assert.True(loggers.HasActed);
-        Assert.NotEqual(MemberNote.Initial(loser, snapshot: null).ClusterId, first.Node.Status.ClusterId);
-        Assert.Equal(first.Node.Status.ClusterId, (await cluster.StartAsync(owner)).Node.Status.ClusterId);
+        var error = await Assert.ThrowsAnyAsync<IOException>(
+            () => cluster.StartAsync(Alone(cluster, ports, name) with { ForcesNewCluster = forces }));
+
+        Assert.Contains("expected cluster", error.Message, StringComparison.Ordinal);
+        Assert.Null(MemberNote.Load(owner.DataPath));
+        await cluster.StartAsync(owner);
+        Assert.Equal(first.Node.Status.ClusterId, MemberNote.Load(owner.DataPath)?.ClusterId);
     }
 
     /// <summary>A cluster of one with the ports of <paramref name="node"/>, in the first node's directory.</summary>
@@ -78,27 +99,4 @@ public sealed class SharedDirectoryTests
         DataPath = cluster.Options(1).DataPath,
         InitialCluster = [new(name, cluster.Options(node).ListenPeerUrls[0])],
     };
-
-    /// <summary>The transport gets its logger after the note is saved, and before the node takes the lock.</summary>
-    private sealed class BeforeOpening(Action act) : ILoggerFactory
-    {
-        public bool HasActed { get; private set; }
-
-        public ILogger CreateLogger(string categoryName)
-        {
-            if (categoryName == typeof(PeerTransport).FullName && !HasActed)
-            {
-                HasActed = true;
-                act();
-            }
-
-            return NullLogger.Instance;
-        }
-
-        public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
-
-        public void Dispose()
-        {
-        }
-    }
 }

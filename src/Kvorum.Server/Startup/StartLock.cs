@@ -1,0 +1,18 @@
+using Kvorum.Storage;
+
+namespace Kvorum.Server;
+
+/// <summary>Holds the data directory's lock during a start, until the node takes it over.</summary>
+internal sealed class StartLock(string dataPath) : IDisposable
+{
+    private IDisposable? _held;
+
+    /// <summary>Also creates the directory. Does nothing if the lock is held.</summary>
+    /// <exception cref="IOException">The directory is in use.</exception>
+    public void Take() => _held ??= DataDirectory.TakeLock(new FileDisk(), dataPath);
+
+    /// <returns>The lock, which the caller now owns; null if it is not held.</returns>
+    public IDisposable? HandOver() => Interlocked.Exchange(ref _held, null);
+
+    public void Dispose() => HandOver()?.Dispose();
+}
