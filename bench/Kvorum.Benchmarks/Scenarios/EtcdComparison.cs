@@ -14,18 +14,25 @@ internal static class EtcdComparison
     {
         var (rounds, chart) = (arguments.Count(0, 3), new LatencyChart());
         var stores = UsedStoreScenario.Stores;
+        string[] senders = [Programs.Etcd, "rocksdb"];
         var tables = new Dictionary<string, Func<Task<string>>>
         {
             ["cluster"] = () => Task.FromResult(SmallRequests.MeasureCluster(rounds, chart)),
             ["idle"] = () => Task.FromResult(SmallRequests.MeasureIdleNode(rounds)),
             ["large-values"] = () => PodsScenario.MeasureAsync(stores, rounds, new("large", [6_000, 60_000])),
             ["small-values"] = () => PodsScenario.MeasureAsync(stores, rounds, new("small", [100_000, 1_000_000])),
-            ["tls-cluster"] = () => PodsScenario.MeasureAsync(stores, rounds, new("large", [6_000], IsCluster: true)),
-            ["transfer"] = () => TransferScenario.MeasureAsync(
-                [Programs.Etcd, "rocksdb"], rounds, ("large", 20_000), ("small", 2_000_000)),
+            ["tls-cluster"] = () => PodsScenario.MeasureAsync(
+                stores, rounds, new("large", [6_000, 60_000], IsCluster: true)),
+            ["transfer"] = async () => await TransferScenario.MeasureAsync(senders, rounds, "large", 20_000, 200_000)
+                + $"\n\n{await TransferScenario.MeasureAsync(senders, rounds, "small", 2_000_000)}",
             ["used-store"] = () => UsedStoreScenario.MeasureAsync(rounds, 50_000, 500_000),
         };
         var names = arguments.Names(1, tables.Keys);
+        if (names.Contains("cluster"))
+        {
+            Programs.Run("benchmark", "--help"); // Fails at once if it is missing.
+        }
+
         var page = tables.Keys.Except(names).Any() ? null : new ResultsPage();
         List<(string Name, string Text)> results = [("conditions", Conditions(rounds))];
         foreach (var name in names)
@@ -47,7 +54,6 @@ internal static class EtcdComparison
     private static string Conditions(int rounds)
     {
         Programs.Run("etcdctl", "version");
-        Programs.Run("benchmark", "--help");
         var etcd = Regex.Match(Programs.Run(Programs.Etcd, "--version"), @"Version: (\S+)").Groups[1].Value;
         return $"Kvorum {Programs.Run(Programs.Published, "version").Trim()} and etcd {etcd}, medians of {rounds} "
             + $"rounds.\n{ResultsPage.Machine}";

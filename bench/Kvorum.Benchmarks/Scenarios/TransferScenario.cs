@@ -7,8 +7,8 @@ using Kvorum.TestSupport;
 namespace Kvorum.Benchmarks;
 
 /// <summary>
-/// <c>transfer [large|small] [keys] [rounds] [stores]</c>: the time and CPU time that it takes to send a store to an
-/// empty learner, by turns on each store.
+/// <c>transfer [large|small] [keys] [rounds] [stores]</c>: the time, CPU time and memory that it takes to send a store
+/// to an empty learner, by turns on each store.
 /// </summary>
 /// <remarks>Large values are <see cref="Pods"/> of 15 kB. Small ones are those of <c>engines</c>.</remarks>
 internal static class TransferScenario
@@ -20,14 +20,14 @@ internal static class TransferScenario
         var values = arguments.OneOf(0, "large", "small");
         var keys = arguments.Count(1, values == "large" ? 20_000 : 2_000_000);
         var names = arguments.Text(3, "etcd,rocksdb").Split(',');
-        Console.WriteLine(await MeasureAsync(names, arguments.Count(2, 3), (values, keys)));
+        Console.WriteLine(await MeasureAsync(names, arguments.Count(2, 3), values, keys));
         return 0;
     }
 
-    public static async Task<string> MeasureAsync(string[] names, int rounds, params (string Values, int Keys)[] sizes)
+    public static async Task<string> MeasureAsync(string[] names, int rounds, string values, params int[] sizes)
     {
         var table = new ComparisonTable();
-        foreach (var (values, keys) in sizes)
+        foreach (var keys in sizes)
         {
             using var workspace = new Workspace("transfer");
             var stores = Array.ConvertAll(names, name => new Pair(workspace, name));
@@ -42,13 +42,15 @@ internal static class TransferScenario
                 table.Add("time, s", size, store.Name, cost.Time);
                 table.Add("CPU of both nodes, s", size, store.Name, cost.Sender + cost.Receiver);
                 table.Add("CPU of the sender, s", size, store.Name, cost.Sender);
+                table.Add("peak memory of the sender, MiB", size, store.Name, cost.SenderPeak);
+                table.Add("peak memory of the learner, MiB", size, store.Name, cost.ReceiverPeak);
             }
         }
 
         return table.ToString();
     }
 
-    private sealed record Cost(double Time, double Sender, double Receiver);
+    private sealed record Cost(double Time, double Sender, double Receiver, double SenderPeak, double ReceiverPeak);
 
     private sealed class Pair(Workspace workspace, string name)
     {
@@ -92,6 +94,7 @@ internal static class TransferScenario
             // A leader keeps a snapshot for 30 s after its transfer, and must not send that one again.
             Thread.Sleep(_sinceLast is null ? 0 : (int)Math.Max(0, 35_000 - _sinceLast.ElapsedMilliseconds));
             WaitUntilIdle(Sender);
+            File.WriteAllText($"/proc/{Sender.Process.Id}/clear_refs", "5"); // Resets the peak of its memory.
             var added = Control($"member add {Receiver.Name} --learner --peer-urls={Receiver.PeerUrl}");
             var (target, before, clock) = (AppliedIndex(Sender), Sender.Process.CpuTime(), Stopwatch.StartNew());
             Receiver.Start($"{Flags} {StoreNode.InitialCluster(_nodes)} --initial-cluster-state existing");
@@ -99,7 +102,8 @@ internal static class TransferScenario
             var time = clock.Elapsed.TotalSeconds;
             WaitUntilIdle(Receiver); // Work that was put off counts too.
             var cost = new Cost(
-                time, (Sender.Process.CpuTime() - before).TotalSeconds, Receiver.Process.CpuTime().TotalSeconds);
+                time, (Sender.Process.CpuTime() - before).TotalSeconds, Receiver.Process.CpuTime().TotalSeconds,
+                Sender.MemoryMebibytes("VmHWM"), Receiver.MemoryMebibytes("VmHWM"));
             var hasInstalled = Regex.IsMatch(
                 Http.Get($"{Receiver.Url}/metrics"),
                 @"\n(kvorum_snapshots_installed_total|etcd_network_snapshot_receive_success\S*) [1-9]");
