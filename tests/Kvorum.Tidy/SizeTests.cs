@@ -19,24 +19,24 @@ public sealed class SizeTests
             .GroupBy(method => method.Name, method => method.Lines)
             .ToDictionary(overloads => overloads.Key, overloads => overloads.Max(), StringComparer.Ordinal);
 
-        Ratchet.Check("long-methods", $"A method has at most {MethodLinesMax} lines: split it.", tooLong);
+        Ratchet.Check("long-methods", $"A method has at most {MethodLinesMax} lines of code: split it.", tooLong);
     }
 
     [Fact]
     public void No_file_is_longer_than_six_hundred_lines()
     {
-        var tooLong = Repository.SourceFiles()
-            .Select(path => (path, lines: Repository.Read(path).AsSpan().Count('\n')))
+        var tooLong = SourceFile.All
+            .Select(file => (path: file.Path, lines: file.CodeLines))
             .Where(file => file.lines > FileLinesMax)
             .ToDictionary(file => file.path, file => file.lines, StringComparer.Ordinal);
 
-        Ratchet.Check("long-files", $"A file has at most {FileLinesMax} lines: a type too many lives in it.", tooLong);
+        Ratchet.Check("long-files", $"A file has at most {FileLinesMax} lines of code: split it.", tooLong);
     }
 
     [Fact]
     public void No_type_is_longer_than_six_hundred_lines_across_its_files() => Ratchet.Check(
         "long-types",
-        $"A type has at most {TypeLinesMax} lines in all its files: move a part of its work to another type.",
+        $"A type has at most {TypeLinesMax} lines of code in all its files: move a part of its work to another type.",
         TypeLines(SourceFile.All).Where(type => type.Value > TypeLinesMax).ToDictionary());
 
     [Fact]

@@ -24,6 +24,33 @@ public sealed class SourceFileTests
         Assert.Equal([("Shape.Area", 4), ("Shape.Sides", 1)], Shape.Methods());
 
     [Fact]
+    public void Comments_and_blank_lines_do_not_count_but_the_lines_of_a_string_do()
+    {
+        var file = new SourceFile("Text.cs", """
+            namespace N;
+
+            class Text
+            {
+                /// <summary>A summary.</summary>
+                string Get()
+                {
+                    /* A comment
+                       of two lines. */
+
+                    return @"first
+                        // second
+                        third"; // A trailing comment.
+                }
+            }
+
+            """);
+
+        Assert.Equal([("Text.Get", 6)], file.Methods());
+        Assert.Equal([("N.Text", 9)], file.Types());
+        Assert.Equal(10, file.CodeLines);
+    }
+
+    [Fact]
     public void A_search_skips_comments_and_strings() =>
         Assert.Equal(["Shape.cs:7: Sides", "Shape.cs:10: Sides"], Shape.FindInCode(new Regex("Sides")));
 }

@@ -22,6 +22,8 @@ internal sealed class SourceFile(string path, string text)
 
     public SyntaxTree Tree => _tree.Value;
 
+    public int CodeLines => CountCodeLines(Tree.GetRoot().DescendantTokens());
+
     /// <summary>Namespaces, types, their members, and top-level statements.</summary>
     public IEnumerable<MemberDeclarationSyntax> Declarations => Tree.GetRoot()
         .DescendantNodes(node =>
@@ -41,7 +43,7 @@ internal sealed class SourceFile(string path, string text)
         .Where(match => IdentifierAt(match.Index) is not null)
         .Select(match => $"{PlaceOf(match.Index)}: {match.Value}");
 
-    /// <summary>The length of each method, property and top-level statement, without attributes and comments.</summary>
+    /// <summary>The lines of code of each method, property and top-level statement, without attributes.</summary>
     public IEnumerable<(string Name, int Lines)> Methods() =>
         from member in Declarations
         where member is BaseMethodDeclarationSyntax or BasePropertyDeclarationSyntax
@@ -49,19 +51,34 @@ internal sealed class SourceFile(string path, string text)
         let first = member.AttributeLists.LastOrDefault()?.GetLastToken().GetNextToken() ?? member.GetFirstToken()
         let owner = (member.Parent as TypeDeclarationSyntax)?.Identifier
         let name = member.ChildTokens().LastOrDefault(token => token.IsKind(SyntaxKind.IdentifierToken))
-        select ($"{owner}.{name}", LineOf(member.Span.End) - LineOf(first.SpanStart) + 1);
+        select ($"{owner}.{name}", CountCodeLines(member.DescendantTokens().SkipWhile(token => token != first)));
 
-    /// <summary>The length of each outermost type's declaration, which includes its nested types.</summary>
+    /// <summary>The lines of code of each outermost type, including its nested types.</summary>
     public IEnumerable<(string Name, int Lines)> Types() =>
         from type in Declarations.OfType<TypeDeclarationSyntax>()
         where type.Parent is not TypeDeclarationSyntax
         let space = (type.Parent as BaseNamespaceDeclarationSyntax)?.Name
-        let lines = LineOf(type.Span.End) - LineOf(type.SpanStart) + 1
+        let lines = CountCodeLines(type.DescendantTokens())
         select ($"{space}.{type.Identifier}{type.TypeParameterList}", lines);
 
     /// <summary>Turns conditional directives into comments, or the parser would skip the inactive branches.</summary>
     private static string WithAllBranches(string code) =>
         Regex.Replace(code, "(?m)^#(?:i(?=f)|e(?=lse|lif|ndif))", "//");
+
+    /// <summary>Counts the lines that hold a part of a token, which leaves out comments and blank lines.</summary>
+    private int CountCodeLines(IEnumerable<SyntaxToken> tokens)
+    {
+        var count = 0;
+        var lastCounted = 0;
+        foreach (var token in tokens.Where(token => !token.Span.IsEmpty))
+        {
+            var last = LineOf(token.Span.End - 1);
+            count += last - Math.Max(lastCounted, LineOf(token.SpanStart) - 1);
+            lastCounted = last;
+        }
+
+        return count;
+    }
 
     private int LineOf(int offset) => Tree.GetText().Lines.IndexOf(offset) + 1;
 }
