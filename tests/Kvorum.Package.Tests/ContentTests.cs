@@ -86,6 +86,24 @@ public sealed class ContentTests(PackageFeed feed)
             Manifest("Kvorum.Client", "dependency").Select(dependency => (string?)dependency.Attribute("id")));
     }
 
+    /// <summary>Internals change between versions, so a mix of versions would fail only at run time.</summary>
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void A_package_requires_the_exact_version_of_those_whose_internals_it_may_use()
+    {
+        var pairs = (
+            from user in PackageFeed.Ids
+            from used in PackageFeed.Ids
+            where user != used && AssembliesOf(used).SelectMany(FriendsOf).Intersect(AssembliesOf(user)).Any()
+            select (User: user, Used: used)).ToList();
+
+        Assert.Contains(("Kvorum", "Kvorum.Client"), pairs);
+        Assert.All(pairs, pair => Assert.Equal(
+            $"[{feed.Version}]",
+            (string?)Manifest(pair.User, "dependency")
+                .Single(dependency => (string?)dependency.Attribute("id") == pair.Used).Attribute("version")));
+    }
+
     [Fact]
     [Trait("Campaign", "sample")]
     public void The_hosting_package_depends_only_on_aspire() => Assert.Equal(
@@ -181,6 +199,21 @@ public sealed class ContentTests(PackageFeed feed)
         content.CopyTo(copy);
         copy.Position = 0;
         return copy;
+    }
+
+    private static IEnumerable<string?> FriendsOf(string assembly) =>
+        XDocument.Load(Repository.At($"src/{assembly}/{assembly}.csproj")).Descendants("InternalsVisibleTo")
+            .Select(friend => (string?)friend.Attribute("Include"));
+
+    private List<string> AssembliesOf(string id)
+    {
+        using var package = ZipFile.OpenRead(feed.FileOf(id));
+        return
+        [
+            .. from entry in package.Entries
+               where entry.FullName.Split('/', '.') is ["lib", .., "dll"]
+               select Path.GetFileNameWithoutExtension(entry.Name),
+        ];
     }
 
     private List<XElement> Manifest(string id, string element)
