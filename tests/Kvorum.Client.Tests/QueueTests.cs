@@ -226,7 +226,12 @@ public sealed class QueueTests(ClusterFixture nodes)
         await queue.RequeueAsync(Assert.Single(await queue.ReadDeadLettersAsync().ToListAsync()));
         Assert.Equal("bad", (string)await old.DequeueAsync());
 
-        // It does not know a reservation that had no room for its marker. It loses nothing, and only one completes.
+        if (release is not ("0.3" or "0.4"))
+        {
+            return;
+        }
+
+        // These releases overlook a reservation that had no room for its marker. Only one consumer completes the item.
         await queue.EnqueueAsync("held");
         await _client.Quotas.SetPrefixAsync("queue/mixed/", new PrefixLimits { Keys = 1 });
         await using var held = await queue.TakeAsync();

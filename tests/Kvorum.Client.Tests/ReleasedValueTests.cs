@@ -206,7 +206,8 @@ public sealed class ReleasedValueTests
             var convert = stored.GetType().GetMethod("op_Implicit", [typeof(byte[])]);
             Assert.Equal(expected, ShowOld(convert?.Invoke(null, [own.ToArray()])));
             var member = today.Json.WriteMember(new(create()), isStored: true);
-            Assert.Contains($"{(Bytes)bytes}", new[] { $"{member.Bytes}", $"{(Bytes)(member.Former ?? [])}" });
+            var oldMember = library.GetName().Version < new Version(0, 5) ? (Bytes)bytes : WriteMember(old);
+            Assert.Contains($"{oldMember}", new[] { $"{member.Bytes}", $"{(Bytes)(member.Former ?? [])}" });
             return true;
 
             object? Call(string method, object? argument) => type?.GetMethod(method)?.Invoke(old, [argument]);
@@ -215,6 +216,17 @@ public sealed class ReleasedValueTests
         }
 
         public override string ToString() => $"{typeof(T)} in {TimeZoneInfo.Local.Id}";
+
+        /// <summary>From 0.5, a set's member may be stored with other bytes than a value.</summary>
+        private Bytes WriteMember(object serializer)
+        {
+            const BindingFlags Internal = BindingFlags.Instance | BindingFlags.NonPublic;
+            var json = serializer.GetType().GetProperty("Json", Internal)?.GetValue(serializer);
+            var member = json?.GetType().GetMethod("WriteMember")?.Invoke(json, [new Box<T>(create()), true]);
+            var bytes = member?.GetType().GetProperty("Bytes")?.GetValue(member);
+            Assert.NotNull(bytes);
+            return $"{bytes}";
+        }
     }
 
     private sealed record Envelope<T>(ValueOptionTests.IAnimal Pet, T Payload);

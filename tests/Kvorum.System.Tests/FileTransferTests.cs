@@ -29,11 +29,13 @@ public sealed class FileTransferTests
         await AgreeAsync(cluster, first, second);
     });
 
+    /// <summary>Release 0.4 gets rows, and later ones get files.</summary>
     [Fact]
-    public async Task A_released_member_gets_rows_and_opens_the_directories_of_a_sender_and_a_receiver_of_files()
+    public async Task A_released_member_joins_and_opens_the_directories_of_a_sender_and_a_receiver_of_files()
     {
-        Assert.SkipUnless(ReleasedBuild.Live.Contains("0.4"), "Earlier releases cannot open this cluster version.");
-        var released = await ReleasedBuild.ProgramAsync("0.4");
+        var release = ReleasedBuild.Live.FirstOrDefault(one => one is not ("0.1" or "0.2" or "0.3"));
+        Assert.SkipWhen(release is null, "KVORUM_TEST_RELEASES has no release since 0.4.");
+        var released = await ReleasedBuild.ProgramAsync(release);
         await RunAsync(released, async (cluster, first) =>
         {
             var second = cluster.Join();

@@ -28,8 +28,10 @@ internal static class Maintenance
         var released = (release, await ReleasedBuild.ProgramAsync(release));
         await deployment.StartAsync(member => member.Release = released);
         await ReplaceProgramAsync(deployment, release: null);
+        var version = ReleasedBuild.ClusterVersionOf(release);
+        var oldest = ReleasedBuild.All.First(one => ReleasedBuild.ClusterVersionOf(one) == version);
         Assert.Equal(
-            ReleasedBuild.ClusterVersionOf(release) < Kv.ClusterVersion.Latest ? release : null,
+            version < Kv.ClusterVersion.Latest ? oldest : null,
             (string?)(await deployment.JsonAsync("upgrade", "status"))["rollback_release"]);
         await ReplaceProgramAsync(deployment, released);
     }

@@ -30,6 +30,8 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         { "0.3", "rocksdb", 1712458381u, 0x7106e447276376c3 },
         { "0.4", "memory", 1787174903u, 0x6a981272d273bddb },
         { "0.4", "rocksdb", 1171956684u, 0x742e013d3b5c601a },
+        { "0.5", "memory", 105143839u, 0x11a1a25e5de64f9a },
+        { "0.5", "rocksdb", 326605006u, 0x3c0d6b0dd8e2037f },
     };
 
     public static TheoryData<string, string, uint, long> Archives =>
