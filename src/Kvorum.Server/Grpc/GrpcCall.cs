@@ -9,7 +9,11 @@ internal sealed class GrpcCall : ClientRequest
 {
     private const string MetadataPrefix = "Grpc-Metadata-";
 
+    /// <summary>The client's deadline precedes the server's by the time that the request took to arrive.</summary>
+    private static readonly TimeSpan DeadlineToleranceMax = TimeSpan.FromMilliseconds(100);
+
     private readonly ServerContext _context;
+    private readonly TimeSpan? _timeout;
     private readonly CancellationTokenSource? _end;
     private readonly ITimer? _deadline;
     private readonly CancellationTokenRegistration _draining;
@@ -26,6 +30,7 @@ internal sealed class GrpcCall : ClientRequest
         : base(context.Gate, http, isJson ? FrontEnd.Json : FrontEnd.Grpc, use, timeout)
     {
         (_context, IsJson) = (context, isJson);
+        _timeout = timeout;
         if (draining is not { } stopping)
         {
             return;
@@ -75,6 +80,21 @@ internal sealed class GrpcCall : ClientRequest
         {
             // It has just ended by itself.
         }
+    }
+
+    /// <summary>
+    /// Returns the status under which the ended call is counted. A client resets the stream both when it cancels and
+    /// at its deadline, so only the elapsed time tells them apart. Calls that wait by design keep their status.
+    /// </summary>
+    public GrpcStatusCode CountedStatus(GrpcStatusCode code)
+    {
+        if (code is not GrpcStatusCode.Canceled || _end is not null || _timeout is not { } timeout)
+        {
+            return code;
+        }
+
+        var remaining = timeout - Duration;
+        return remaining <= DeadlineToleranceMax && remaining <= timeout / 10 ? GrpcStatusCode.DeadlineExceeded : code;
     }
 
     public void CountIfRefused(GrpcStatusCode code, Exception failure)

@@ -102,7 +102,7 @@ internal sealed class GrpcHost
         finally
         {
             call?.Dispose();
-            counters.CountHandled(code, call);
+            counters.CountHandled(call?.CountedStatus(code) ?? code, call);
             span?.EndGrpc(code);
         }
     }

@@ -46,6 +46,8 @@ internal static class EtcdMetrics
         page.Counter("etcd_server_health_failures", "Requests for /health that failed.", gate.Requests.HealthFailures);
         WriteSnapshotTransfers(page, status);
         WriteClients(page, gate.GrpcCalls.Clients);
+        page.Header("etcd_server_id", "Always 1; the label is this member's id.", "gauge");
+        page.Sample("etcd_server_id", 1, ("server_id", status.Node.ToString("x", null)));
         WriteVersions(page);
         GrpcMetrics.Write(page, gate.GrpcCalls.All());
     }

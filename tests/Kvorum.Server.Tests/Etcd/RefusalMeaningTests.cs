@@ -77,6 +77,28 @@ public sealed class RefusalMeaningTests
         Assert.Equal(isEnded, call.EndReason is not null);
     }
 
+    [Theory]
+    [InlineData(null, 9_000, false, GrpcStatusCode.Canceled)]
+    [InlineData(5_000, 4_899, false, GrpcStatusCode.Canceled)]
+    [InlineData(100, 89, false, GrpcStatusCode.Canceled)]
+    [InlineData(5_000, 5_000, true, GrpcStatusCode.Canceled)]
+    [InlineData(5_000, 4_901, false, GrpcStatusCode.DeadlineExceeded)]
+    [InlineData(5_000, 9_000, false, GrpcStatusCode.DeadlineExceeded)]
+    [InlineData(100, 91, false, GrpcStatusCode.DeadlineExceeded)]
+    public void A_reset_call_counts_as_failed_only_at_its_deadline(
+        int? timeoutMilliseconds, int elapsedMilliseconds, bool waitsByDesign, GrpcStatusCode counted)
+    {
+        var time = new TestClock { HoldsTimers = true };
+        using var context = FakeKvorum.Context(new FakeKvorum(), time: time);
+        using var call = new GrpcCall(
+            new DefaultHttpContext(), timeoutMilliseconds * TimeSpan.FromMilliseconds(1), isJson: false,
+            waitsByDesign ? CancellationToken.None : null, context);
+        time.Advance(TimeSpan.FromMilliseconds(elapsedMilliseconds));
+
+        Assert.Equal(counted, call.CountedStatus(GrpcStatusCode.Canceled));
+        Assert.Equal(GrpcStatusCode.Ok, call.CountedStatus(GrpcStatusCode.Ok));
+    }
+
     [Fact]
     public async Task A_streams_first_watcher_without_memory_is_resumed_and_a_later_one_spares_the_others()
     {

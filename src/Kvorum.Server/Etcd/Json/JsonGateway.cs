@@ -153,7 +153,7 @@ internal sealed class JsonGateway
         finally
         {
             call?.Dispose();
-            counters.CountHandled(code, call);
+            counters.CountHandled(call?.CountedStatus(code) ?? code, call);
             span?.EndHttp(http, isAborted: code is GrpcStatusCode.Canceled);
         }
     }
