@@ -20,7 +20,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     /// <summary>Null for the cluster's own history.</summary>
     public string? Timeline { get; init; }
 
-    /// <returns>No keys if no node can tell its revision at that time, and then what one knows instead.</returns>
+    /// <returns>The keys or, if no node knows the revision at that time, the nearest dated revision, if any.</returns>
     /// <remarks>Reading the items throws <see cref="KvorumCompactedException"/> if the history is too short.</remarks>
     public static async Task<(PastKeys? Keys, RevisionTime? Nearest)> InHistoryAsync(
         KvorumClient cluster, KeyRange range, Moment moment, CancellationToken cancel)
@@ -36,7 +36,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         var known = nearest is { Exact: true } ? nearest : null;
         if ((moment.Revision ?? known?.Revision) is not { } revision)
         {
-            return (null, nearest);
+            return (null, nearest is { Dated: true } ? nearest : null);
         }
 
         var items = cluster.ScanAsync(range, new ReadOptions { AtRevision = revision }, cancel);

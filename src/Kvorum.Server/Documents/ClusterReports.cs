@@ -20,7 +20,10 @@ internal sealed record MemberVersion(string Name, string Id, int? Version, bool 
 
 /// <summary>The response of <c>/v1/revision</c>: the store had reached the revision by that time.</summary>
 /// <param name="Exact">False if the node does not know the answer to within a second, and gives the nearest.</param>
-internal sealed record RevisionTime(long Revision, DateTimeOffset Time, bool Exact);
+/// <param name="Dated">For an inexact result: whether the revision was current at the returned time.</param>
+internal sealed record RevisionTime(
+    long Revision, DateTimeOffset Time, bool Exact,
+    [property: JsonIgnore(Condition = WhenWritingNull)] bool? Dated = null);
 
 /// <summary>The response of <c>/v1/migration</c>.</summary>
 internal sealed record MigrationReport(

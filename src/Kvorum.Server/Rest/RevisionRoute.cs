@@ -9,6 +9,13 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
 {
     public RestRoute[] Routes() => [new(Verbs.Read, "/v1/revision", Access.User, GetAsync)];
 
+    /// <summary>
+    /// Whether the nearest mark precedes the time and records when its revision was written. A node cannot date the
+    /// state that it started with, nor entries that it replayed or applied late.
+    /// </summary>
+    internal static bool IsDated(LogMark nearest, long time) =>
+        nearest is { Index: > 0, FromMilliseconds: > 0 } && nearest.UntilMilliseconds <= time;
+
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Consistency | QueryFields.At | QueryFields.Time);
@@ -26,7 +33,7 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
             var (mark, isExact) = marks.At(time);
             answer = new(
                 mark.Revision, DateTimeOffset.FromUnixTimeMilliseconds(isExact ? time : mark.UntilMilliseconds),
-                isExact);
+                isExact, isExact ? null : IsDated(mark, time));
         }
         else
         {

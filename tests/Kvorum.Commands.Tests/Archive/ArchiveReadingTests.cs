@@ -68,6 +68,14 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
             _node.Server.Context.Gate.RunningNode.ProposeAsync(new Kv.SetQuota(one), Wait.Usual, Cancel);
     }
 
+    [Theory]
+    [InlineData(7ul, 1_000, 9_000, true)] // The mark spans several seconds, but its end is known.
+    [InlineData(7ul, 0, 9_000, false)] // The node replayed the entries.
+    [InlineData(0ul, 5_000, 9_000, false)] // The node joined with an empty log.
+    [InlineData(7ul, 5_000, 4_000, false)] // The node started later.
+    public void Only_a_revision_that_was_applied_on_time_is_dated(ulong index, long from, long time, bool isDated) =>
+        Assert.Equal(isDated, Server.Rest.RevisionRoute.IsDated(new(index, 1, 5, 0, from, 5_000, 0), time));
+
     [Fact]
     public async Task A_running_node_translates_between_revisions_and_times()
     {

@@ -226,6 +226,24 @@ public sealed class UndoTests : IDisposable
         Assert.Equal(1, (int?)(await UndoAsync(follower.ClientUrl, $"--to={to:O}"))["written"]);
     });
 
+    [Fact]
+    public Task A_restarted_node_offers_no_revision_that_it_cannot_date() => Cluster.RunAsync(1, async cluster =>
+    {
+        var node = await cluster.LeaderAsync();
+        await node.PutAsync("key", "old");
+        var to = DateTimeOffset.UtcNow;
+        node.Kill();
+        node.Start();
+        await cluster.LeaderAsync();
+
+        using var undo = await KvorumProcess.RunAsync(
+            ["undo", "--prefix=key", $"--to={to:O}", $"--endpoints={node.ClientUrl}", "--dry-run"]);
+
+        Assert.Equal(1, undo.ExitCode);
+        Assert.Contains("No node can tell its revision", undo.Errors);
+        Assert.DoesNotContain("nearest", undo.Errors);
+    });
+
     private static Task RunAsync(Func<string, KvorumClient, Task> story, params string[] flags) => Cluster.RunAsync(
         1,
         async cluster =>
