@@ -10,6 +10,7 @@ using Kvorum.Commands.Doctor;
 using Kvorum.Commands.Keys;
 using Kvorum.Commands.Kubernetes;
 using Kvorum.Commands.Lab;
+using Kvorum.Commands.Load;
 using Kvorum.Commands.Locks;
 using Kvorum.Commands.Members;
 using Kvorum.Commands.Migrate;
@@ -69,6 +70,7 @@ internal static class CommandLine
         SnapshotCommand.Create(),
         BackupCommand.Create(),
         UndoCommand.Create(),
+        LoadCommand.Create(),
         EngineCommand.Create(),
         RolloutCommand.Create(),
         BenchCommand.Create(),

@@ -50,7 +50,7 @@ internal static class CommandSuggestion
         ("member remove", ["leave", "force-leave", "remove-peer", "node rm", "cluster remove", "cluster rm"]),
         ("leader move", ["move-leader", "transfer-leader", "failover"]),
         ("snapshot save", ["bgsave", "dump", "export", "backup save", "backup create"]),
-        ("snapshot restore", ["load", "backup restore"]),
+        ("snapshot restore", ["snapshot load", "backup restore"]),
         ("backup list", ["snapshot list", "snapshot ls"]),
         ("migrate", ["make-mirror"]),
         ("undo", ["rollback", "revert"]),

@@ -172,6 +172,8 @@ internal static partial class Help
         kvorum backup full /mnt/archive
         kvorum undo --prefix shop/ --to "10m ago"
         kvorum undo --prefix shop/ --to 1234 --dry-run
+        kvorum load keys.json --dry-run
+        kvorum load keys.json --strip-prefix staging/ --add-prefix production/
         kvorum completion bash >> ~/.bashrc
         kvorum completion zsh > "${fpath[1]}/_kvorum"
         kvorum completion fish > ~/.config/fish/completions/kvorum.fish

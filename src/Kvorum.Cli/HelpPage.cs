@@ -58,8 +58,8 @@ internal sealed class HelpPage : SynchronousCommandLineAction
           snapshot                Save, inspect and restore a backup
           backup                  Inspect an archive or scheduled backups
           undo                    Put a prefix back to an earlier time
-          import FILE             Create a data directory from a snapshot
-          migrate                 Copy a running etcd into a new cluster
+          load FILE               Write the keys of a JSON export
+          import, migrate         Start from a snapshot; copy a running etcd
 
         Testing and tools:
           lab                     Inject faults into a cluster

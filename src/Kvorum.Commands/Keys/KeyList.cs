@@ -14,6 +14,13 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
     /// <summary>JSON is written out at this size: escaped, a page can take six times its own.</summary>
     private const int PendingBytesMax = 64 << 10;
 
+    /// <param name="isAsciiOnly">
+    /// Whether to escape all other characters. Before 7.4, PowerShell decodes redirected output with the console's
+    /// code page, which corrupts them.
+    /// </param>
+    public static JsonWriterOptions JsonOptions(bool isAsciiOnly) =>
+        isAsciiOnly ? new() { Indented = true } : OutputFormat.WriterOptions(isIndented: true);
+
     public Task PrintAsync(string format, CancellationToken cancel) => format switch
     {
         OutputFormat.Json => PrintJsonAsync(cancel),
@@ -26,7 +33,7 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
     {
         var output = Console.OpenStandardOutput();
         await using var ownsOutput = output.ConfigureAwait(false);
-        var json = new Utf8JsonWriter(output, OutputFormat.WriterOptions(isIndented: true));
+        var json = new Utf8JsonWriter(output, JsonOptions(OperatingSystem.IsWindows() && Console.IsOutputRedirected));
         await using var ownsJson = json.ConfigureAwait(false);
         var (count, printed) = (-1L, 0L);
         await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
