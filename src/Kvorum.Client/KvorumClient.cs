@@ -50,6 +50,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         _options = options;
         _caller = new Caller(options);
         _leases = new ClientLeases(_caller);
+        ChangedValues = new ChangedValuePolicy(Logger, options.RefusesChangedValues);
         Auth = new AuthClient(_caller);
         Quotas = new QuotaClient(_caller, options);
         foreach (var note in options.Endpoints.Select(EndpointUrl.GuessedPortNote).OfType<string>())
@@ -77,6 +78,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     internal KvorumClientOptions Options => _options;
 
     internal ILogger Logger => _caller.Logger;
+
+    internal ChangedValuePolicy ChangedValues { get; }
 
     internal bool IsClosing => _caller.Closing.IsCancellationRequested;
 

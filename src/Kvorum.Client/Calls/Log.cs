@@ -70,6 +70,11 @@ internal static partial class Log
         "Revision {Revision} is committed but has not reached the local copy of dictionary {Name}.")]
     public static partial void WriteNotShown(this ILogger logger, string name, long revision);
 
+    [LoggerMessage(4156, LogLevel.Warning,
+        "A value of type {Type} is stored, but {Member} comes back changed. Give it a public setter or a constructor "
+        + "parameter, mark it [JsonIgnore], or use another serializer.")]
+    public static partial void ValueChanged(this ILogger logger, Type type, string member);
+
     [LoggerMessage(4170, LogLevel.Warning,
         "The end of attempt {Attempt} of {Key} was not recorded: {Problem} The attempt counts. If any remain, the "
         + "item returns without a delay.")]

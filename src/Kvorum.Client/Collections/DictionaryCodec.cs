@@ -9,9 +9,10 @@ internal sealed class DictionaryCodec<TValue>
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     private readonly IValueSerializer<TValue> _serializer;
+    private readonly ValueCodec<TValue> _values;
     private readonly byte[] _prefix;
 
-    public DictionaryCodec(string name, IValueSerializer<TValue> serializer)
+    public DictionaryCodec(string name, IValueSerializer<TValue> serializer, ChangedValuePolicy? policy = null)
     {
         ArgumentNullException.ThrowIfNull(serializer);
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -22,6 +23,7 @@ internal sealed class DictionaryCodec<TValue>
 
         Name = name;
         _serializer = serializer;
+        _values = new ValueCodec<TValue>(serializer, policy);
         _prefix = Encode($"{name}/", nameof(name));
         Range = KeyRange.Prefix(_prefix);
     }
@@ -54,8 +56,7 @@ internal sealed class DictionaryCodec<TValue>
         }
     }
 
-    public Bytes Encode(TValue value) =>
-        value is null ? throw new ArgumentNullException(nameof(value)) : _serializer.Serialize(value);
+    public Bytes Encode(TValue value) => _values.Encode(value);
 
     /// <exception cref="KvorumUnreadableValueException">The serializer did not understand it.</exception>
     public StoredValue<TValue> Decode(KeyValue found) => TryDecode(found, out var problem)

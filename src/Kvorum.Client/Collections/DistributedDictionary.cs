@@ -105,7 +105,8 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(client);
-        var opened = new DistributedDictionary<TValue>(client, new DictionaryCodec<TValue>(name, serializer), refresh);
+        var codec = new DictionaryCodec<TValue>(name, serializer, client.ChangedValues);
+        var opened = new DistributedDictionary<TValue>(client, codec, refresh);
         await opened.BeginAsync(cancel).ConfigureAwait(false);
         return opened;
     }

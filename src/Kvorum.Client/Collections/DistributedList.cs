@@ -43,7 +43,7 @@ public sealed class DistributedList<T>
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(name);
         _client = client;
-        _codec = new ValueCodec<T>(serializer);
+        _codec = new ValueCodec<T>(serializer, client.ChangedValues);
         _prefix = $"{name}/";
         _range = KeyRange.Prefix(_prefix);
     }

@@ -67,7 +67,7 @@ public sealed class DistributedQueue<T>
         _ttl = ttl ?? DistributedLock.DefaultTtl;
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(_ttl, TimeSpan.Zero, nameof(ttl));
         _client = client;
-        _codec = new ValueCodec<T>(serializer);
+        _codec = new ValueCodec<T>(serializer, client.ChangedValues);
         _keys = new QueueKeys(name);
         _writer = new QueueWriter(client, _keys);
         _consumer = new QueueConsumer<T>(client, _keys, _writer, _codec);

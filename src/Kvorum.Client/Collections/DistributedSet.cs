@@ -46,7 +46,7 @@ public sealed class DistributedSet<T>
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(name);
         _client = client;
-        _codec = new ValueCodec<T>(serializer);
+        _codec = new ValueCodec<T>(serializer, client.ChangedValues);
         _prefix = $"{name}/";
         _range = KeyRange.Prefix(_prefix);
     }

@@ -42,13 +42,14 @@ internal sealed class ExactJson<T>
     public T? Read(ReadOnlySpan<byte> json) => Read(json, out _);
 
     /// <exception cref="ArgumentException">The value would come back changed.</exception>
-    public byte[] Write(T value) => Write(value, isMember: false, nameof(value)).Json;
+    public byte[] Write(T value, ChangedValuePolicy? policy = null) =>
+        Write(value, isMember: false, nameof(value), policy).Json;
 
     /// <param name="isStored">False for a lookup, which also accepts a member that cannot be stored.</param>
     /// <exception cref="ArgumentException">The member would come back changed.</exception>
-    public MemberBytes WriteMember(T member, bool isStored)
+    public MemberBytes WriteMember(T member, bool isStored, ChangedValuePolicy? policy = null)
     {
-        var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null);
+        var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null, policy);
 
         // An empty object says nothing about the member that was added.
         return json == recording.Plain
@@ -57,7 +58,8 @@ internal sealed class ExactJson<T>
     }
 
     /// <param name="parameter">What a refusal names; null to skip the check.</param>
-    private (byte[] Json, JsonRecording Recording) Write(T value, bool isMember, string? parameter)
+    private (byte[] Json, JsonRecording Recording) Write(
+        T value, bool isMember, string? parameter, ChangedValuePolicy? policy)
     {
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
@@ -72,7 +74,9 @@ internal sealed class ExactJson<T>
         var copy = recording.Plain == recording.Whole ? null : JsonContracts.Try(
             () => Read(recording.Plain) is { } read ? JsonRecording.Of(read, writer, isCopy: true) : null);
         var json = copy is not null && recording.HasFieldsOf(copy) ? recording.Plain : recording.Whole;
-        return parameter is not null && _isChecked && value is not null && FindLoss(recording, json, writer) is { } loss
+        var isChecked = parameter is not null && _isChecked && value is not null;
+        var loss = isChecked ? FindLoss(recording, json, writer, policy) : null;
+        return loss is not null
             ? throw new ArgumentException(
                 $"A value of type {typeof(T)} would not be read back as it is, so it was not stored: {loss}", parameter)
             : (json, recording);
@@ -82,14 +86,27 @@ internal sealed class ExactJson<T>
     private object? FindEqualCopy(JsonRecording value, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
         Read(value.Whole) is { } copy && value.IsSameAs(JsonRecording.Of(copy, writer, isCopy: true)) ? copy : null);
 
-    private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer)
+    private string? FindLoss(JsonRecording value, byte[] json, JsonTypeInfo<T> writer, ChangedValuePolicy? policy)
     {
         try
         {
-            var loss = Read(json, out var failure) is { } copy
-                ? JsonCheck.FindLoss(value, () => JsonContracts.Try(() => JsonRecording.Of(copy, writer, isCopy: true)))
-                : "it is written as null.";
+            var copy = Read(json, out var failure);
+            if (copy is null)
+            {
+                return failure ?? "it is written as null.";
+            }
+
+            JsonRecording? last = null;
+            var loss = JsonCheck.FindLoss(value, () => JsonContracts.Try(RecordCopy));
+            if (loss is null && policy is { IsEnabled: true })
+            {
+                var changed = JsonContracts.Try(() => ChangedMembers.Find(value, last ?? RecordCopy(), RecordCopy));
+                loss = policy.Apply(typeof(T), changed ?? []);
+            }
+
             return loss is null ? null : failure ?? loss;
+
+            JsonRecording RecordCopy() => last = JsonRecording.Of(copy, writer, isCopy: true);
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {

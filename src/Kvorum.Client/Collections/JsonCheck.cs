@@ -7,7 +7,7 @@ namespace Kvorum.Client;
 /// <remarks>It compares the members at risk in both JSON texts, and the notes of what the JSON lacks.</remarks>
 internal static class JsonCheck
 {
-    private const string Changed = "comes back changed. Give it a public setter or a constructor parameter, use a "
+    public const string Changed = "comes back changed. Give it a public setter or a constructor parameter, use a "
         + "type that JSON restores, or mark it [JsonIgnore].";
 
     /// <returns>The first loss, with a remedy; null if none was found, or the copy cannot be recorded.</returns>

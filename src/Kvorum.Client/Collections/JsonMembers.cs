@@ -13,6 +13,7 @@ namespace Kvorum.Client;
 internal static class JsonMembers
 {
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> DataFields = [];
+    private static readonly ConditionalWeakTable<Type, FieldInfo[]> PrivateFields = [];
 
     /// <summary>The members that only the extended contract writes.</summary>
     public static JsonPropertyInfo[] AddedTo(JsonTypeInfo type, JsonSerializerOptions given)
@@ -55,6 +56,11 @@ internal static class JsonMembers
     public static FieldInfo[] DataFieldsOf(Type type) => DataFields.GetValue(type, _ =>
         [.. DeclaredBy(type).OfType<FieldInfo>()
             .Where(field => !IsBehaviour(field.FieldType) && !IsMarked(type, field.Name))]);
+
+    /// <summary>The data fields that are neither public nor the backing field of a public property.</summary>
+    public static FieldInfo[] PrivateFieldsOf(Type type) => PrivateFields.GetValue(type, _ =>
+        [.. DataFieldsOf(type).Where(field => !field.IsPublic && !DeclaredBy(type).Any(member =>
+            member is PropertyInfo { GetMethod.IsPublic: true } && field.Name == $"<{member.Name}>k__BackingField"))]);
 
     [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "A struct needs no constructor.")]
     public static object? DefaultOf(Type type) => type.IsValueType && Nullable.GetUnderlyingType(type) is null

@@ -108,7 +108,11 @@ internal sealed partial class JsonRecording
     private bool Mark(string name, bool isWritten)
     {
         Raise(name, isWritten ? JsonRisk.None : JsonRisk.Computed);
-        if (isWritten && _fieldDepth is 0 && _output is not null)
+        if (!isWritten)
+        {
+            OmittedFields.Add(name);
+        }
+        else if (_fieldDepth is 0 && _output is not null)
         {
             _starts[_output.BytesCommitted + _output.BytesPending] = name;
             _fieldCount++;

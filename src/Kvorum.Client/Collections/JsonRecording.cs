@@ -30,6 +30,12 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <summary>By JSON name; the root's is <c>$</c>.</summary>
     public Dictionary<string, JsonRisk> Risks { get; } = [];
 
+    /// <summary>Each member that was read, by JSON name, with its owner if the member is computed.</summary>
+    public List<(string Name, object? ComputedFrom)> Reads { get; } = [];
+
+    /// <summary>The JSON names of the public fields that were left out.</summary>
+    public HashSet<string> OmittedFields { get; } = [];
+
     /// <param name="isMember">The bytes identify a member of a set.</param>
     public static JsonTypeInfo<T> WriterFor<T>(JsonTypeInfo<T> given, bool isMember) =>
         JsonContracts.Extend(given, options =>
@@ -147,6 +153,7 @@ internal sealed partial class JsonRecording(bool isCopy)
         var isUnwritten = risk is JsonRisk.None
             && member is not { ShouldSerialize: null, Options.DefaultIgnoreCondition: JsonIgnoreCondition.Never }
             && Equals(_memberValue, JsonMembers.DefaultOf(member.PropertyType));
+        Reads.Add((member.Name, risk is JsonRisk.Computed ? owner : null));
         Raise(member.Name, isUnwritten ? JsonRisk.Content : risk);
         _isRepeated = _memberValue is IEnumerator && !_sequences.Add(_memberValue);
         return _memberValue;

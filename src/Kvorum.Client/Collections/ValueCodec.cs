@@ -5,20 +5,24 @@ internal sealed class ValueCodec<T>
     where T : notnull
 {
     private readonly IValueSerializer<T> _serializer;
+    private readonly ChangedValuePolicy? _policy;
 
-    public ValueCodec(IValueSerializer<T> serializer)
+    public ValueCodec(IValueSerializer<T> serializer, ChangedValuePolicy? policy)
     {
         ArgumentNullException.ThrowIfNull(serializer);
         _serializer = serializer;
+        _policy = policy;
     }
 
     public Bytes Encode(T value) =>
-        value is null ? throw new ArgumentNullException(nameof(value)) : _serializer.Serialize(value);
+        value is null ? throw new ArgumentNullException(nameof(value))
+        : _serializer is JsonValueSerializer<T> serializer ? (Bytes)serializer.Json.Write(value, _policy)
+        : _serializer.Serialize(value);
 
     /// <param name="isStored">False for a lookup.</param>
     public MemberBytes EncodeMember(T member, bool isStored) =>
         member is not null && _serializer is JsonValueSerializer<T> serializer
-            ? serializer.Json.WriteMember(member, isStored)
+            ? serializer.Json.WriteMember(member, isStored, _policy)
             : new MemberBytes(Encode(member!)); // Encode refuses null.
 
     /// <param name="value">The value, in the key or below it.</param>

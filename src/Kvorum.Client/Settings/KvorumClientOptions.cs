@@ -49,6 +49,12 @@ public sealed record KvorumClientOptions
     /// <summary>The clock for timeouts and leases. Default: the system clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    /// <summary>
+    /// Makes collections throw <see cref="ArgumentException"/> for a value in which any member would be read back
+    /// changed. By default, a change in a computed or settable property only logs one warning per type and member.
+    /// </summary>
+    public bool RefusesChangedValues { get; init; }
+
     /// <summary>Stands for an embedded node. Names under "invalid" never resolve (RFC 6761).</summary>
     internal static Uri InProcessUrl { get; } = new("http://embedded-node.invalid");
 

@@ -53,7 +53,11 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         _logger = _loggers.CreateLogger<EmbeddedNode>();
         _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         Kvorum = new GatedKvorum(
-            () => _server?.Context.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"));
+            () => _server?.Context.Gate ?? throw new NodeNotStartedException(key.Length > 0 ? key : "of this program"))
+        {
+            ChangedValues = new(
+                services.GetRequiredService<ILoggerFactory>().CreateLogger("Kvorum.Client"), refuses: false),
+        };
         _opening = new(() => Task.Run(OpenAsync, _abandon.Token));
         ClientOptions = InProcessListener.ClientOptions(ConnectAsync) with
         {

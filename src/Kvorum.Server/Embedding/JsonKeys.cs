@@ -13,7 +13,7 @@ namespace Kvorum.Server;
 /// <remarks>
 /// Each method has two overloads. One takes source-generated metadata, which trimmed applications need. The other uses
 /// reflection with <see cref="JsonSerializerOptions.Web"/>. A value that would not be read back as it is, is refused
-/// with an <see cref="ArgumentException"/>.
+/// with an <see cref="ArgumentException"/>, or logged as a warning if only a computed or settable property differs.
 /// </remarks>
 public static class JsonKeys
 {
@@ -63,7 +63,7 @@ public static class JsonKeys
         value is null
             ? throw new ArgumentNullException(nameof(value),
                 "Expected an object, found null, which is indistinguishable from a missing key.")
-            : KeyCalls.PutAsync(kvorum, key, ExactJson<T>.Of(type).Write(value), cancel);
+            : KeyCalls.PutAsync(kvorum, key, Serialize(kvorum, value, type), cancel);
 
     /// <inheritdoc cref="PutJsonAsync{T}(IKvorum, string, T, JsonTypeInfo{T}, CancellationToken)"/>
     [RequiresUnreferencedCode(Trimming)]
@@ -82,7 +82,7 @@ public static class JsonKeys
             kvorum, key, expectedRevision,
             new TxnOperation
             {
-                Put = new Put(KeyCalls.BytesOf(key), ExactJson<T>.Of(type).Write(value)),
+                Put = new Put(KeyCalls.BytesOf(key), Serialize(kvorum, value, type)),
             },
             cancel);
 
@@ -96,4 +96,7 @@ public static class JsonKeys
     [RequiresUnreferencedCode(Trimming)]
     [RequiresDynamicCode(Trimming)]
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
+
+    private static byte[] Serialize<T>(IKvorum kvorum, T value, JsonTypeInfo<T> type) =>
+        ExactJson<T>.Of(type).Write(value, (kvorum as GatedKvorum)?.ChangedValues);
 }

@@ -15,6 +15,9 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
     /// <summary>For calls that take no timeout of their own.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
+    /// <summary>Logs the JSON values that would be read back changed; null outside an embedded node.</summary>
+    public Client.ChangedValuePolicy? ChangedValues { get; init; }
+
     private IKvorum Running => gate().RunningNode;
 
     private bool IsTraced => hasSpans && Spans.IsOn;
