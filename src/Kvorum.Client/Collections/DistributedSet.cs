@@ -11,7 +11,8 @@ namespace Kvorum.Client;
 /// <para>After a <see cref="KvorumOutcomeUnknownException"/> or a cancellation, the change may have been applied, or
 /// may still be.</para>
 /// <para>Each member is a key under <c>NAME/</c> that contains its serialized form: JSON by default, and at most 65,000
-/// bytes. Members are equal if these bytes are. Adding, removing or testing a member takes one call.</para>
+/// bytes. Members are equal if these bytes are. Adding, removing or testing a member takes one call, and up to two
+/// more reads if it has fields that are marked as not serialized.</para>
 /// </remarks>
 public sealed class DistributedSet<T>
     where T : notnull
@@ -55,7 +56,13 @@ public sealed class DistributedSet<T>
     /// <returns>True if the member was added; false if it was already present.</returns>
     public async Task<bool> AddAsync(T member, CancellationToken cancel = default)
     {
-        var (key, former, omitsFields) = KeysOf(member, isStored: true);
+        var keys = KeysOf(member, isStored: true);
+        if (await FindMarkedAsync(keys, cancel).ConfigureAwait(false) is not [])
+        {
+            return false;
+        }
+
+        var (key, former, omitsFields) = keys;
         var add = new Transaction().If(Condition.Missing(key)).Then(Step.Put(key, omitsFields ? Exact : ""));
         if (former is null)
         {
@@ -68,16 +75,19 @@ public sealed class DistributedSet<T>
 
     /// <summary>Removes a member.</summary>
     /// <returns>Whether the member was present.</returns>
-    public Task<bool> RemoveAsync(T member, CancellationToken cancel = default)
-    {
-        var (key, former, _) = KeysOf(member, isStored: false);
-        return former is null ? _client.DeleteAsync(key, options: null, cancel) : RemoveAsync(key, former, cancel);
-    }
+    public Task<bool> RemoveAsync(T member, CancellationToken cancel = default) =>
+        RemoveKeysAsync(KeysOf(member, isStored: false), cancel);
 
     /// <summary>Whether the set contains a member.</summary>
     public async Task<bool> ContainsAsync(T member, CancellationToken cancel = default)
     {
-        var (key, former, _) = KeysOf(member, isStored: false);
+        var keys = KeysOf(member, isStored: false);
+        if (await FindMarkedAsync(keys, cancel).ConfigureAwait(false) is not [])
+        {
+            return true;
+        }
+
+        var (key, former, _) = keys;
         if (former is null)
         {
             return await _client.CountAsync(KeyRange.Of(key), options: null, cancel).ConfigureAwait(false) > 0;
@@ -111,9 +121,37 @@ public sealed class DistributedSet<T>
     /// <summary>Whether a release up to 0.3 stored a member under this key. A missing key has no value.</summary>
     private static Transaction IfStored(Bytes former) => new Transaction().If(Condition.Value(former, ""));
 
-    private async Task<bool> RemoveAsync(Bytes key, Bytes former, CancellationToken cancel)
+    /// <summary>
+    /// Finds the keys under which release 0.4 stored the member. This is a separate read, because a marked field may
+    /// hold a secret, and the conditions of a write enter the cluster's log.
+    /// </summary>
+    private async Task<List<Bytes>> FindMarkedAsync(MemberBytes keys, CancellationToken cancel)
     {
-        var remove = IfStored(former).Then(Step.Delete(former), Step.Delete(key)).Else(Step.Delete(key));
+        List<Bytes> found = [];
+        foreach (var key in keys.Marked.Distinct())
+        {
+            if (key != keys.Bytes && key.Length <= ExactJson<T>.KeyBytesMax
+                && await _client.GetAsync(key, options: null, cancel).ConfigureAwait(false) is not null)
+            {
+                found.Add(key);
+            }
+        }
+
+        return found;
+    }
+
+    private async Task<bool> RemoveKeysAsync(MemberBytes keys, CancellationToken cancel)
+    {
+        var marked = await FindMarkedAsync(keys, cancel).ConfigureAwait(false);
+        if (keys.Former is null && marked.Count == 0)
+        {
+            return await _client.DeleteAsync(keys.Bytes, options: null, cancel).ConfigureAwait(false);
+        }
+
+        Step[] deletes = [.. marked.Append(keys.Bytes).Select(key => Step.Delete(key))];
+        var remove = keys.Former is { } former
+            ? IfStored(former).Then(Step.Delete(former)).Then(deletes).Else(deletes)
+            : new Transaction().Then(deletes);
         return (await CommitAsync(remove, cancel).ConfigureAwait(false)).Steps.Any(step => step.DeletedCount > 0);
     }
 
@@ -122,8 +160,13 @@ public sealed class DistributedSet<T>
 
     private MemberBytes KeysOf(T member, bool isStored)
     {
-        var (bytes, former, omitsFields) = _codec.EncodeMember(member, isStored);
-        return new MemberBytes(KeyOf(bytes), former is null ? null : KeyOf(former), omitsFields);
+        var encoded = _codec.EncodeMember(member, isStored);
+        return encoded with
+        {
+            Bytes = KeyOf(encoded.Bytes),
+            Former = encoded.Former is null ? null : KeyOf(encoded.Former),
+            Marked = [.. encoded.Marked.Select(KeyOf)],
+        };
     }
 
     private byte[] KeyOf(Bytes member) => [.. _prefix.Span, .. member.Span];

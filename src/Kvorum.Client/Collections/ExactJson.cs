@@ -12,12 +12,16 @@ namespace Kvorum.Client;
 /// </remarks>
 internal sealed class ExactJson<T>
 {
+    /// <summary>The largest key, and so an upper limit for a member of a set.</summary>
+    public const int KeyBytesMax = ushort.MaxValue;
+
     private static readonly ConditionalWeakTable<JsonTypeInfo<T>, ExactJson<T>> Known = [];
 
     private readonly JsonTypeInfo<T> _given;
     private readonly JsonTypeInfo<T> _reader;
     private readonly Lazy<JsonTypeInfo<T>> _valueWriter;
     private readonly Lazy<JsonTypeInfo<T>> _memberWriter;
+    private readonly Lazy<JsonTypeInfo<T>> _markedWriter;
     private readonly bool _isChecked;
 
     private ExactJson(JsonTypeInfo<T> given)
@@ -26,6 +30,8 @@ internal sealed class ExactJson<T>
         _reader = JsonContracts.Extend(given, configure: null);
         _valueWriter = new(() => JsonRecording.WriterFor(given, isMember: false));
         _memberWriter = new(() => JsonRecording.WriterFor(given, isMember: true));
+        _markedWriter = new(() => JsonContracts.Extend(
+            given, options => options.TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(RefuseBehaviour)));
 
         // A converter is trusted with a number or date, and a context that was generated only for writing cannot read.
         var isScalar = given.Kind is JsonTypeInfoKind.None && Nullable.GetUnderlyingType(typeof(T)) is null
@@ -52,10 +58,34 @@ internal sealed class ExactJson<T>
         var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null, policy);
 
         // An empty object says nothing about the member that was added.
-        return json == recording.Plain
+        var bytes = json == recording.Plain
             ? new MemberBytes(json, OmitsFields: recording.Whole.Length > json.Length)
             : new MemberBytes(json, Former: recording.Plain is [(byte)'{', (byte)'}'] ? null : recording.Plain);
+        return recording.HasMarkedFields ? bytes with { Marked = WriteMarked(member, recording) } : bytes;
     }
+
+    /// <summary>The getters of a task or a lazy value in a marked field could block or start work.</summary>
+    private static void RefuseBehaviour(JsonTypeInfo type)
+    {
+        if (type.Kind is JsonTypeInfoKind.Object && Nullable.GetUnderlyingType(type.Type) is null
+            && (JsonMembers.IsBehaviour(type.Type) || type.Type.Name is "Lazy`1"))
+        {
+            type.OnSerializing = _ => throw new NotSupportedException($"{type.Type} holds no data.");
+        }
+    }
+
+    /// <returns>What release 0.4 stored for the member, with its marked fields cleared and as they are.</returns>
+    private Bytes[] WriteMarked(T member, JsonRecording first) => JsonContracts.Try<Bytes[]>(() =>
+    {
+        // A marked field may hold a large cache. The stream throws when it is full, which ends the serialization.
+        var buffer = new byte[KeyBytesMax];
+        using var stream = new MemoryStream(buffer);
+        JsonSerializer.Serialize(stream, member, _markedWriter.Value);
+
+        // If the first pass consumed a sequence, these bytes identify a different member.
+        var isRepeatable = first.IsSameAs(JsonRecording.Of(member, _memberWriter.Value, isCopy: false));
+        return isRepeatable ? [first.Whole, buffer[..(int)stream.Position]] : null;
+    }) ?? [first.Whole];
 
     /// <param name="parameter">What a refusal names; null to skip the check.</param>
     private (byte[] Json, JsonRecording Recording) Write(
@@ -133,4 +163,8 @@ internal sealed class ExactJson<T>
 /// <summary>What identifies a member of a set.</summary>
 /// <param name="Former">Its identity in releases up to 0.3, which stored no fields; null if it is the same.</param>
 /// <param name="OmitsFields">Its fields have their defaults, so these bytes are also others' former identity.</param>
-internal readonly record struct MemberBytes(Bytes Bytes, byte[]? Former = null, bool OmitsFields = false);
+internal readonly record struct MemberBytes(Bytes Bytes, byte[]? Former = null, bool OmitsFields = false)
+{
+    /// <summary>Its possible identities in release 0.4, which stored the fields marked as not serialized.</summary>
+    public Bytes[] Marked { get; init; } = [];
+}

@@ -36,6 +36,9 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <summary>The JSON names of the public fields that were left out.</summary>
     public HashSet<string> OmittedFields { get; } = [];
 
+    /// <summary>Whether the value contains a type with a public field that is marked as not serialized.</summary>
+    public bool HasMarkedFields { get; private set; }
+
     /// <param name="isMember">The bytes identify a member of a set.</param>
     public static JsonTypeInfo<T> WriterFor<T>(JsonTypeInfo<T> given, bool isMember) =>
         JsonContracts.Extend(given, options =>
@@ -98,10 +101,12 @@ internal sealed partial class JsonRecording(bool isCopy)
 
         FieldInfo[] unwritten = [.. JsonMembers.DataFieldsOf(type.Type)
             .Where(field => type.Properties.Count is 0 || (field.IsPublic && !type.Options.IncludeFields))];
+        var hasMarkedFields = added.Any(member => JsonMembers.IsMarked(type, member));
         var (before, after) = (type.OnSerializing, type.OnSerialized);
         type.OnSerializing = value =>
         {
             _current?.Open(value, type.Type, unwritten);
+            _current?.HasMarkedFields |= hasMarkedFields;
             before?.Invoke(value);
         };
         type.OnSerialized = value =>
