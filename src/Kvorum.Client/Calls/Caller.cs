@@ -264,15 +264,12 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                 continue;
             }
 
-            string? leader = null;
             (call.Parent ?? call).Server = endpoint.Url;
             call.Span?.SetServer(endpoint.Url);
-            var attempt = await Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
-                endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, call.Cancel, call.Clock),
-                call.Cancel).ConfigureAwait(false);
+            var (responder, attempt, leader) = await AskAsync(call, step, method, body).ConfigureAwait(false);
             if (attempt.Answer is { } answer)
             {
-                Answered(call, sent, step.Endpoint, leader, attempt);
+                Answered(call, sent, responder, leader, attempt);
                 return answer;
             }
 
@@ -312,6 +309,35 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
                     || (method.Metadata is not null && refusal.Causes is FailureCauses.TtlUnsupported);
                 throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
             }
+        }
+    }
+
+    /// <returns>The result of one attempt, the endpoint that it came from, and any leader that was named.</returns>
+    private async Task<(int Endpoint, Attempt<TResponse> Attempt, string? Leader)> AskAsync<TResponse>(
+        Call call, FailoverStep step, GrpcMethod<TResponse> method, byte[] body)
+        where TResponse : class, IMessage<TResponse>
+    {
+        string? leader = null;
+        var (responder, attempt) = method.IsHedged
+            ? await HedgedAttempt.RunAsync(step.Endpoint, call.Endpoints.Length, AskOneAsync, Time, call.Cancel)
+                .ConfigureAwait(false)
+            : (step.Endpoint, await AskOneAsync(step.Endpoint, call.Cancel).ConfigureAwait(false));
+        if (responder != step.Endpoint)
+        {
+            Pool.Failed(call.Endpoints[step.Endpoint]);
+            Pool.Prefer(responder);
+            call.Server = call.Endpoints[responder].Url;
+            call.Span?.SetServer(call.Server);
+        }
+
+        return (responder, attempt, leader);
+
+        Task<Attempt<TResponse>> AskOneAsync(int index, CancellationToken cancel)
+        {
+            var endpoint = call.Endpoints[index];
+            return Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
+                endpoint.AskAsync(method, body, call.Stamp, token, left, url => leader = url, cancel, call.Clock),
+                cancel);
         }
     }
 

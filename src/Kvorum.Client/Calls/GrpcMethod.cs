@@ -10,4 +10,7 @@ internal sealed record GrpcMethod<TResponse>(string Service, string Name, Messag
 
     /// <summary>Metadata that is sent with the request.</summary>
     public (string Key, string Value)? Metadata { get; init; }
+
+    /// <summary>Whether each attempt is a <see cref="HedgedAttempt"/>.</summary>
+    public bool IsHedged { get; init; }
 }

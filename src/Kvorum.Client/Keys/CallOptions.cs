@@ -89,6 +89,12 @@ public sealed record LeaseOptions : CallOptions
     /// Disposing the client fires the lease's <c>Lost</c> token and revokes it. By default the lease is left to expire.
     /// </summary>
     public bool EndsWithClient { get; init; }
+
+    /// <summary>
+    /// Also sends the grant to the other endpoints if the first is silent for 400 ms, and takes the earliest response.
+    /// Locks use this, so that one silent node does not use up a short wait.
+    /// </summary>
+    public bool IsHedged { get; init; }
 }
 
 /// <summary>How fresh a read must be.</summary>

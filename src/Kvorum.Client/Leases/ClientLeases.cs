@@ -32,7 +32,7 @@ internal sealed class ClientLeases(Caller caller)
     public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
         var (id, asked) = (DrawId(), caller.Time.GetTimestamp());
-        var granted = await GrantAsync(id, ttl, options?.Timeout, cancel).ConfigureAwait(false);
+        var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
         var lease = new Lease(caller, this, id, granted, asked);
         Assign(id, options is LeaseOptions { EndsWithClient: true } ? lease.AnnounceReleaseAsync : null);
         return lease;
@@ -40,7 +40,7 @@ internal sealed class ClientLeases(Caller caller)
 
     public async Task<long> GrantFixedAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
-        await GrantAsync(id, ttl, options?.Timeout, cancel).ConfigureAwait(false);
+        await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
         Assign(id, beforeEnd: null);
         return id;
     }
@@ -135,13 +135,13 @@ internal sealed class ClientLeases(Caller caller)
 
     /// <summary>Cancelling ends only the wait, because a revocation could overtake a cancelled request.</summary>
     /// <returns>The time to live that was granted.</returns>
-    private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, TimeSpan? timeout, CancellationToken cancel)
+    private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
         cancel.ThrowIfCancellationRequested();
         var sent = new TaskCompletionSource<Task>();
         Assign(id, sent.Task.Unwrap);
-        var granting = SendGrantAsync(id, (long)Math.Ceiling(ttl.TotalSeconds), timeout);
+        var granting = SendGrantAsync(id, (long)Math.Ceiling(ttl.TotalSeconds), options);
         sent.SetResult(granting);
         try
         {
@@ -166,16 +166,17 @@ internal sealed class ClientLeases(Caller caller)
     }
 
     /// <summary>If it fails, the lease does not exist or will be revoked.</summary>
-    private async Task<TimeSpan> SendGrantAsync(long id, long seconds, TimeSpan? timeout)
+    private async Task<TimeSpan> SendGrantAsync(long id, long seconds, CallOptions? options)
     {
+        var timeout = options?.Timeout;
+        var method = EtcdMethods.LeaseGrant with { IsHedged = options is LeaseOptions { IsHedged: true } };
         var exists = false;
         try
         {
             try
             {
                 var grant = new V3.LeaseGrantRequest { TTL = seconds, ID = id };
-                var answer = await caller.UntilClosedAsync(EtcdMethods.LeaseGrant, grant, timeout)
-                    .ConfigureAwait(false);
+                var answer = await caller.UntilClosedAsync(method, grant, timeout).ConfigureAwait(false);
                 return TimeSpan.FromSeconds(answer.TTL);
             }
             catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)

@@ -91,7 +91,8 @@ internal static class LeasedWork
             throw Unavailable(e);
         }
 
-        LeaseOptions Options() => new() { EndsWithClient = true, Timeout = limit?.RequestTimeout };
+        LeaseOptions Options() =>
+            new() { EndsWithClient = true, Timeout = limit?.RequestTimeout, IsHedged = limit is { CanGiveUp: true } };
     }
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>

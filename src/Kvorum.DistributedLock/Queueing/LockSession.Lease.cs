@@ -84,8 +84,8 @@ internal sealed partial class LockSession
 
     private async Task<Lease> GrantAsync()
     {
-        var lease = await _client.GrantLeaseAsync(_ttl, new LeaseOptions { EndsWithClient = true })
-            .ConfigureAwait(false);
+        var options = new LeaseOptions { EndsWithClient = true, IsHedged = true };
+        var lease = await _client.GrantLeaseAsync(_ttl, options).ConfigureAwait(false);
         lock (_gate)
         {
             _lease = lease;
