@@ -54,6 +54,7 @@ public static class AspireKvorumExtensions
         // A null key registers and resolves the service without a key.
         builder.Services.AddKeyedSingleton(
             key, (services, _) => Create(settings.ConnectionString, source, services, configureOptions));
+        HostShutdown.AddTo(builder.Services);
         builder.Services.AddOptions<StartupCheck>(key)
             .Configure<IServiceProvider>((_, services) => services.GetRequiredKeyedService<KvorumClient>(key))
             .ValidateOnStart();
@@ -122,7 +123,7 @@ public static class AspireKvorumExtensions
         }
 
         options = options with { Loggers = services.GetService<ILoggerFactory>() ?? options.Loggers };
-        return new KvorumClient(configure?.Invoke(options) ?? options);
+        return HostShutdown.Track(services, new KvorumClient(configure?.Invoke(options) ?? options));
     }
 
     /// <summary>Validating these empty options creates the client before any hosted service starts.</summary>

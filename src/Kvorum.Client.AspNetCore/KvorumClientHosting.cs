@@ -53,6 +53,7 @@ public static class KvorumClientHosting
         this IServiceCollection services, Func<IServiceProvider, KvorumClientOptions> options)
     {
         ArgumentNullException.ThrowIfNull(options);
+        HostShutdown.AddTo(services);
         services.TryAddSingleton(provider =>
         {
             if (provider.GetService<IConfiguration>() is IConfigurationRoot root
@@ -62,9 +63,10 @@ public static class KvorumClientHosting
             }
 
             var chosen = options(provider);
-            return new KvorumClient(chosen.Loggers is NullLoggerFactory
+            var client = new KvorumClient(chosen.Loggers is NullLoggerFactory
                 ? chosen with { Loggers = provider.GetService<ILoggerFactory>() ?? chosen.Loggers }
                 : chosen);
+            return HostShutdown.Track(provider, client);
         });
         return services;
     }

@@ -106,8 +106,9 @@ public static class KvorumCollections
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        services.AddKeyedSingleton(
-            name, (provider, _) => create(provider.GetRequiredService<KvorumClient>(), provider));
+        HostShutdown.AddTo(services);
+        services.AddKeyedSingleton(name, (provider, _) =>
+            create(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), provider));
         services.TryAddSingleton(provider =>
         {
             var names = services.Where(service => service.IsKeyedService && service.ServiceType == typeof(TCollection))

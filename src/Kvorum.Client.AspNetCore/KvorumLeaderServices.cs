@@ -50,6 +50,7 @@ public static class KvorumLeaderServices
             throw new ArgumentException($"Name: expected one for each service, found '{name}' twice.", nameof(name));
         }
 
+        HostShutdown.AddTo(services);
         return services
             .AddKeyedSingleton(name, (provider, _) => new LeaderService(provider, name, ttl, create))
             .AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<LeaderService>(name));

@@ -14,13 +14,16 @@ internal sealed class LeaderService(
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly LeaderElection _election =
-        new(provider.GetRequiredService<KvorumClient>(), $"leader-services/{name}", ttl);
+        new(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), $"leader-services/{name}", ttl);
 
     private readonly ILogger _logger = provider.GetRequiredService<ILoggerFactory>().CreateLogger("Kvorum.Client");
 
     private readonly TimeSpan _stopTimeout = provider.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
 
     private bool _hasHadAccess;
+
+    /// <summary>The last service's stop timed out, and it has no task that would show when its work ends.</summary>
+    private bool _mayStillRun;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -49,8 +52,7 @@ internal sealed class LeaderService(
     /// <returns>False if the service failed in a way that the application survives.</returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
-        // The service has stopped before this resigns, so an orderly hand-over has no overlap.
-        await using var leadership = await CampaignAsync(stop).ConfigureAwait(false);
+        var leadership = await CampaignAsync(stop).ConfigureAwait(false);
         using var term = CancellationTokenSource.CreateLinkedTokenSource(stop, leadership.Lost);
         _logger.TermStarted(name, leadership.Token);
         try
@@ -66,6 +68,14 @@ internal sealed class LeaderService(
             // In an outage, the service's own calls time out before its lease does.
             _logger.TermFailed(e, name);
             return false;
+        }
+        finally
+        {
+            // The instance resigns only after the service has stopped, so that two leaders never overlap.
+            if (!(_mayStillRun && stop.IsCancellationRequested))
+            {
+                await leadership.DisposeAsync().ConfigureAwait(false);
+            }
         }
 
         _logger.TermEnded(name);
@@ -150,7 +160,15 @@ internal sealed class LeaderService(
         finally
         {
             using var timeout = new CancellationTokenSource(_stopTimeout);
-            await service.StopAsync(timeout.Token).ConfigureAwait(false);
+            try
+            {
+                await service.StopAsync(timeout.Token).ConfigureAwait(false);
+            }
+            finally
+            {
+                _mayStillRun = timeout.IsCancellationRequested && service is not BackgroundService;
+            }
+
             await work.ConfigureAwait(false);
         }
     }

@@ -195,6 +195,12 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             cancel);
 
     /// <summary>
+    /// Makes a later disposal of the client leave its held locks, leaderships and items to expire, because their work
+    /// may still be running. A host calls this for its registered clients when its shutdown times out.
+    /// </summary>
+    public void LeaveLocksToExpire() => _leases.LeaveLocksToExpire();
+
+    /// <summary>
     /// Ends calls and watches, gives up the client's locks, places in their queues and taken items, and closes all
     /// connections. It waits at most a second for the cluster; what it could not give up then expires.
     /// </summary>
@@ -211,6 +217,10 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _caller.Dispose();
     }
+
+    /// <summary>Runs an idempotent transaction while the client is being disposed.</summary>
+    internal Task CommitWhileClosingAsync(Transaction transaction) =>
+        _caller.UntilClosedAsync(EtcdMethods.Txn, transaction.Message, _options.DisposalWait);
 
     /// <inheritdoc cref="Caller.TimedOut"/>
     internal KvorumUnavailableException TimedOut(string message) => _caller.TimedOut(message);

@@ -117,6 +117,21 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     public Task<Bytes?> ReturnAsync(Transaction guard, KeyValue item, long attempts) =>
         MoveAsync(guard, item, KeyOf(new QueueId(ItemState.Retry, item.ModRevision, attempts)));
 
+    /// <summary>
+    /// Takes back an attempt while the client is being disposed. The work may still be running, so the item stays
+    /// reserved until its lease ends.
+    /// </summary>
+    public Task RefundAsync(Reservation own)
+    {
+        var lease = own.Place.Lease.Id;
+        var to = KeyOf(own.IsMarked
+            ? new QueueId(ItemState.Retry, own.Item.ModRevision, own.Attempt - 1)
+            : new QueueId(ItemState.Held, lease, own.Attempt - 1));
+        var move = WithMove(own.Guard(), own.Item, to);
+        return client.CommitWhileClosingAsync(
+            own.IsMarked ? move.Then(Step.Put(keys.MarkerOf(to), default, lease)) : move);
+    }
+
     public Bytes KeyOf(QueueId id) => QueueKeys.Join(keys.Items, id.ToString());
 
     /// <summary>The marker is on a lease that ends with the delay, so consumers of every release wait for it.</summary>
@@ -143,12 +158,11 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return moved;
     }
 
-    private async Task<Bytes?> MoveAsync(Transaction guard, KeyValue item, Bytes to)
-    {
-        guard.If(Condition.Missing(to))
-            .Then(Step.Delete(item.Key), Step.Delete(keys.MarkerOf(item.Key)), Step.Put(to, item.Value, item.LeaseId));
-        return (await client.CommitAsync(guard).ConfigureAwait(false)).Succeeded ? to : default(Bytes?);
-    }
+    private async Task<Bytes?> MoveAsync(Transaction guard, KeyValue item, Bytes to) =>
+        (await client.CommitAsync(WithMove(guard, item, to)).ConfigureAwait(false)).Succeeded ? to : default(Bytes?);
+
+    private Transaction WithMove(Transaction guard, KeyValue item, Bytes to) => guard.If(Condition.Missing(to))
+        .Then(Step.Delete(item.Key), Step.Delete(keys.MarkerOf(item.Key)), Step.Put(to, item.Value, item.LeaseId));
 
     /// <returns>Null if the ids must be random.</returns>
     private static long? StampAfter(KeyValue last) =>

@@ -16,6 +16,7 @@ public sealed class TakenItem<T> : HeldLock
     private readonly Reservation _own;
     private readonly int? _attemptsMax;
     private readonly CancellationToken _stopping;
+    private readonly Lazy<Task> _refund;
     private volatile bool _isCompleted;
     private volatile bool _isReleased;
 
@@ -29,6 +30,8 @@ public sealed class TakenItem<T> : HeldLock
         _attemptsMax = attemptsMax;
         _stopping = stopping;
         Value = value;
+        _refund = new(RefundAsync);
+        own.Place.Lease.Protect(() => _refund.Value);
     }
 
     public T Value { get; }
@@ -62,6 +65,33 @@ public sealed class TakenItem<T> : HeldLock
     private protected override async Task BeforeReleaseAsync()
     {
         _isReleased = true;
+        await EndAttemptAsync().ConfigureAwait(false);
+        if (_client.IsClosing)
+        {
+            await _refund.Value.ConfigureAwait(false); // The refund needs the lease, which is revoked next.
+        }
+    }
+
+    /// <summary>Takes back the attempt if the client is disposed during an orderly stop.</summary>
+    private async Task RefundAsync()
+    {
+        if (_isCompleted || !_stopping.IsCancellationRequested || _own.Place.Lease.IsReplaced)
+        {
+            return;
+        }
+
+        try
+        {
+            await _writer.RefundAsync(_own).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
+        {
+            _client.Logger.FailureNotRecorded(Attempt, _own.Item.Key.ToString(), e.Message);
+        }
+    }
+
+    private async Task EndAttemptAsync()
+    {
         if (_isCompleted || Lost.IsCancellationRequested)
         {
             return;

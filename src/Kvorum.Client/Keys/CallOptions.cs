@@ -91,6 +91,12 @@ public sealed record LeaseOptions : CallOptions
     public bool EndsWithClient { get; init; }
 
     /// <summary>
+    /// Marks the lease of a lock. After <see cref="KvorumClient.LeaveLocksToExpire"/>, disposing the client does not
+    /// revoke it, despite <see cref="EndsWithClient"/>.
+    /// </summary>
+    public bool ProtectsWork { get; init; }
+
+    /// <summary>
     /// Also sends the grant to the other endpoints if the first is silent for 400 ms, and takes the earliest response.
     /// Locks use this, so that one silent node does not use up a short wait.
     /// </summary>

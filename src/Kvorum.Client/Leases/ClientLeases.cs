@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -23,6 +24,11 @@ internal sealed class ClientLeases(Caller caller)
     /// <summary>The leases that must not outlive the client, each with what must precede its revocation.</summary>
     private readonly Dictionary<long, Func<Task>> _ending = [];
 
+    /// <summary>The leases that the client's disposal left to expire. Nothing revokes them afterwards.</summary>
+    private readonly ConcurrentDictionary<long, bool> _expiring = new();
+
+    private volatile bool _leavesLocks;
+
     /// <summary>
     /// An id of our own, so that a grant that is sent twice does not leave a lease behind that nobody knows.
     /// </summary>
@@ -34,7 +40,12 @@ internal sealed class ClientLeases(Caller caller)
         var (id, asked) = (DrawId(), caller.Time.GetTimestamp());
         var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
         var lease = new Lease(caller, this, id, granted, asked);
-        Assign(id, options is LeaseOptions { EndsWithClient: true } ? lease.AnnounceReleaseAsync : null);
+        if (options is LeaseOptions { ProtectsWork: true })
+        {
+            lease.Protect(Nothing);
+        }
+
+        Assign(id, options is LeaseOptions { EndsWithClient: true } ? () => PrepareEndAsync(lease) : null);
         return lease;
     }
 
@@ -89,6 +100,9 @@ internal sealed class ClientLeases(Caller caller)
         }
     }
 
+    /// <inheritdoc cref="KvorumClient.LeaveLocksToExpire"/>
+    public void LeaveLocksToExpire() => _leavesLocks = true;
+
     /// <summary>Ends the client's calls, tells the holders, and then revokes. The task never fails.</summary>
     /// <param name="limit">How long the caller waits before it closes the connections.</param>
     public Task CloseAsync(TimeSpan limit)
@@ -108,6 +122,18 @@ internal sealed class ClientLeases(Caller caller)
             await one.Ready.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await TryRevokeAsync(one.Id, limit).ConfigureAwait(false);
         });
+    }
+
+    /// <summary>Notifies a lease's holder that the client is being disposed.</summary>
+    private Task PrepareEndAsync(Lease lease)
+    {
+        var onClosing = lease.OnClosing;
+        if (onClosing is not null && _leavesLocks)
+        {
+            _expiring[lease.Id] = true;
+        }
+
+        return Task.WhenAll((onClosing ?? Nothing)(), lease.AnnounceReleaseAsync());
     }
 
     /// <param name="beforeEnd">Null if the lease may outlive the client.</param>
@@ -227,6 +253,11 @@ internal sealed class ClientLeases(Caller caller)
     /// <returns>False if another try may help.</returns>
     private async Task<bool> TryRevokeAsync(long id, TimeSpan? timeout = null)
     {
+        if (_expiring.ContainsKey(id))
+        {
+            return true;
+        }
+
         try
         {
             await caller.UntilClosedAsync(EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, timeout)

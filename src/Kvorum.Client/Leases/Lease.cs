@@ -32,6 +32,7 @@ public sealed class Lease : IAsyncDisposable
     private readonly Task _renewing;
     private long _renewedAt;
     private int _isDisposed;
+    private volatile Func<Task>? _onClosing;
 
     /// <summary><see cref="Lost"/> fired because of a release, not a loss.</summary>
     private volatile bool _isReleased;
@@ -80,6 +81,9 @@ public sealed class Lease : IAsyncDisposable
     /// <summary>The cluster that granted it was restored or replaced.</summary>
     internal bool IsReplaced => _replaced.IsCancellationRequested;
 
+    /// <summary>The holder's last step when the client is disposed; null unless the lease protects work.</summary>
+    internal Func<Task>? OnClosing => _onClosing;
+
     private bool IsOver => Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested;
 
     /// <summary>
@@ -113,6 +117,9 @@ public sealed class Lease : IAsyncDisposable
     }
 
     public override string ToString() => Id.ToString("x", CultureInfo.InvariantCulture);
+
+    /// <summary>Marks the lease as that of a held lock or item, and sets <see cref="OnClosing"/>.</summary>
+    internal void Protect(Func<Task> onClosing) => _onClosing = onClosing;
 
     /// <summary>Fires <see cref="Lost"/> for a release, and gives its callbacks a moment to run.</summary>
     internal Task AnnounceReleaseAsync()

@@ -26,6 +26,7 @@ public class HeldLock : IAsyncDisposable
     {
         _client = client;
         _lease = place.Lease;
+        _lease.Protect(static () => Task.CompletedTask);
         Key = place.Key;
         Token = place.Token;
         _watching = isWatched ? WatchAsync(place.SeenRevision, _stop.Token) : Task.CompletedTask;

@@ -84,7 +84,7 @@ internal sealed partial class LockSession
 
     private async Task<Lease> GrantAsync()
     {
-        var options = new LeaseOptions { EndsWithClient = true, IsHedged = true };
+        var options = new LeaseOptions { EndsWithClient = true, ProtectsWork = true, IsHedged = true };
         var lease = await _client.GrantLeaseAsync(_ttl, options).ConfigureAwait(false);
         lock (_gate)
         {

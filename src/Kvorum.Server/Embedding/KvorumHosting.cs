@@ -41,8 +41,7 @@ public static class KvorumHosting
         Add(builder, Options.DefaultName, "kvorum", configure);
         builder.Services.AddSingleton<IKvorum>(services =>
             services.GetRequiredKeyedService<EmbeddedNode>(Options.DefaultName).Kvorum);
-        DefaultService.Add(
-            builder, ServiceDescriptor.Singleton(services => new KvorumClient(services.GetKvorumClientOptions())));
+        DefaultService.Add(builder, ServiceDescriptor.Singleton(services => NewClient(services, name: null)));
         return builder;
     }
 
@@ -57,8 +56,7 @@ public static class KvorumHosting
         Add(builder, name, $"kvorum-{name}", configure);
         builder.Services.AddKeyedSingleton<IKvorum>(
             name, (services, _) => services.GetRequiredKeyedService<EmbeddedNode>(name).Kvorum);
-        DefaultService.Add(builder, ServiceDescriptor.KeyedSingleton(
-            name, (services, _) => new KvorumClient(services.GetKvorumClientOptions(name))));
+        DefaultService.Add(builder, ServiceDescriptor.KeyedSingleton(name, (services, _) => NewClient(services, name)));
         return builder;
     }
 
@@ -124,6 +122,9 @@ public static class KvorumHosting
         return routes.ExcludeFromDescription();
     }
 
+    private static KvorumClient NewClient(IServiceProvider services, string? name) =>
+        HostShutdown.Track(services, new KvorumClient(services.GetKvorumClientOptions(name)));
+
     private static EmbeddedNode NodeOf(IServiceProvider services, string? name, string caller) =>
         services.GetKeyedService<EmbeddedNode>(name ?? Options.DefaultName) ?? throw new InvalidOperationException(
             $"{caller}: expected a node {(name is null ? "without a name" : $"called \"{name}\"")} in this "
@@ -146,6 +147,7 @@ public static class KvorumHosting
         services.AddKeyedSingleton(key, (provider, _) => new EmbeddedNode(key, provider, ToolHost.IsTest(services)));
         services.AddSingleton<IHostedService>(
             provider => new EmbeddedLifecycle(provider.GetRequiredKeyedService<EmbeddedNode>(key)));
+        HostShutdown.AddTo(services);
         services.AddHealthChecks().Add(new HealthCheckRegistration(
             check,
             provider => new EmbeddedHealth(provider.GetRequiredKeyedService<EmbeddedNode>(key)),
