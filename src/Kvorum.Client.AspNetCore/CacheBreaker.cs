@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Kvorum.Client;
 
 /// <summary>
@@ -50,7 +48,7 @@ internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
 
     private async Task ProbeAsync(Outage outage)
     {
-        Activity.Current = null; // This outlives the trace of the call that failed.
+        BackgroundCalls.Begin();
         try
         {
             while (!await RespondsAsync().ConfigureAwait(false))

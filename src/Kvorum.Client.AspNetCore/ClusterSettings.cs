@@ -127,6 +127,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task<DistributedDictionary<string>> OpenWhenThereAsync()
     {
+        BackgroundCalls.Begin();
         for (string? refusal = null; ;)
         {
             try

@@ -49,6 +49,12 @@ internal sealed class LeaderService(
         }
     }
 
+    private static async Task ResignAsync(Leadership leadership)
+    {
+        BackgroundCalls.Begin();
+        await leadership.DisposeAsync().ConfigureAwait(false);
+    }
+
     /// <returns>False if the service failed in a way that the application survives.</returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
@@ -74,7 +80,7 @@ internal sealed class LeaderService(
             // The instance resigns only after the service has stopped, so that two leaders never overlap.
             if (!(_mayStillRun && stop.IsCancellationRequested))
             {
-                await leadership.DisposeAsync().ConfigureAwait(false);
+                await ResignAsync(leadership).ConfigureAwait(false);
             }
         }
 
@@ -108,6 +114,7 @@ internal sealed class LeaderService(
 
     private async Task<Leadership> CampaignAsync(CancellationToken stop)
     {
+        BackgroundCalls.Begin();
         for (var level = LogLevel.Warning; ;)
         {
             try

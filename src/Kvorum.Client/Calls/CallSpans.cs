@@ -12,7 +12,7 @@ internal static class CallSpans
     private static readonly ActivitySource Source = new("Kvorum.Client");
 
     /// <summary>The span's name and the rpc attributes are released, and stay beside the database attributes.</summary>
-    public static Activity? Start(string service, string method) => Source.HasListeners()
+    public static Activity? Start(string service, string method) => Source.HasListeners() && !BackgroundCalls.IsUntraced
         ? Source.StartActivity(
             method, ActivityKind.Client, default(ActivityContext),
             [
@@ -53,6 +53,12 @@ internal static class CallSpans
             {
                 request.Headers.TryAddWithoutValidation(TraceHeaders.State, state);
             }
+        }
+        else if (BackgroundCalls.IsUntraced)
+        {
+            // A node starts a trace for a request without a parent, but by default follows an unsampled parent.
+            request.Headers.TryAddWithoutValidation(
+                TraceHeaders.Parent, $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-00");
         }
     }
 }

@@ -97,7 +97,7 @@ internal sealed class DictionaryCopy<TValue>
     /// <summary>Takes in every change until told to stop. Nothing but the end of the client ends it before.</summary>
     public async Task FollowAsync(CancellationToken stop)
     {
-        Activity.Current = null; // This outlives the trace that opened the dictionary.
+        BackgroundCalls.Begin();
         ForgetTransfers();
         var isLost = false;
         (long Revision, Type Error)? warned = null;

@@ -75,6 +75,7 @@ public sealed class TakenItem<T> : HeldLock
     /// <summary>Takes back the attempt if the client is disposed during an orderly stop.</summary>
     private async Task RefundAsync()
     {
+        BackgroundCalls.Begin();
         if (_isCompleted || !_stopping.IsCancellationRequested || _own.Place.Lease.IsReplaced)
         {
             return;

@@ -119,6 +119,7 @@ internal sealed class ClientLeases(Caller caller)
         var options = new ParallelOptions { MaxDegreeOfParallelism = ClosingCallsMax };
         return ending.Length == 0 ? Task.CompletedTask : Parallel.ForEachAsync(left.ToList(), options, async (one, _) =>
         {
+            BackgroundCalls.Begin();
             await one.Ready.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await TryRevokeAsync(one.Id, limit).ConfigureAwait(false);
         });
@@ -231,6 +232,7 @@ internal sealed class ClientLeases(Caller caller)
 
     private async Task RevokeWaitingAsync(long id)
     {
+        BackgroundCalls.Begin();
         while (true)
         {
             while (!await TryRevokeAsync(id).ConfigureAwait(false))

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using V3 = Kvorum.Protocol.Etcd;
 
@@ -209,7 +208,7 @@ public sealed class Lease : IAsyncDisposable
 
     private async Task RenewAsync(CancellationToken stop)
     {
-        Activity.Current = null; // Or the trace that granted the lease would grow for as long as it lives.
+        BackgroundCalls.Begin();
         var pause = Shorter(Ttl / RenewalsPerTtl);
         while (!Lost.IsCancellationRequested)
         {

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 
 namespace Kvorum.Client;
@@ -135,7 +134,7 @@ public class HeldLock : IAsyncDisposable
     /// <summary>The lease tells when it ends; this tells when somebody deletes the key under it.</summary>
     private async Task WatchAsync(long seenRevision, CancellationToken stop)
     {
-        Activity.Current = null; // This may outlive the trace that acquired the lock.
+        BackgroundCalls.Begin();
         var range = KeyRange.Of(Key);
         while (!stop.IsCancellationRequested && !Lost.IsCancellationRequested)
         {

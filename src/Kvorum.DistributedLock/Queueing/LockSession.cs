@@ -120,7 +120,13 @@ internal sealed partial class LockSession
 
     /// <summary>Runs work outside the lock, and outside the trace of whichever caller caused it.</summary>
     private static void Detach(Func<Task> work) =>
-        ThreadPool.UnsafeQueueUserWorkItem(static work => _ = work(), work, preferLocal: false);
+        ThreadPool.UnsafeQueueUserWorkItem(static work => _ = RunUntracedAsync(work), work, preferLocal: false);
+
+    private static async Task RunUntracedAsync(Func<Task> work)
+    {
+        BackgroundCalls.Begin();
+        await work().ConfigureAwait(false);
+    }
 
     /// <returns>False if the watch ended without seeing one.</returns>
     private async Task<bool> WaitForDeleteAsync(KeyRange range, long fromRevision, CancellationToken stop)

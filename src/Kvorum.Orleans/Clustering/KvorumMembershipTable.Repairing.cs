@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Kvorum.Client;
 
 namespace Kvorum.Orleans;
@@ -38,7 +37,7 @@ internal sealed partial class KvorumMembershipTable
     private async Task WatchAsync(CancellationToken stop)
     {
         await Task.Yield();
-        Activity.Current = null; // This outlives the trace that started the silo.
+        BackgroundCalls.Begin();
         while (!stop.IsCancellationRequested)
         {
             try

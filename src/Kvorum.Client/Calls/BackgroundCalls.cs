@@ -1,0 +1,22 @@
+using System.Diagnostics;
+
+namespace Kvorum.Client;
+
+/// <summary>Keeps housekeeping, such as lease renewals and polling, out of traces.</summary>
+public static class BackgroundCalls
+{
+    private static readonly AsyncLocal<bool> IsBackground = new();
+
+    /// <summary>Whether a call that is made now must not start a trace.</summary>
+    internal static bool IsUntraced => Activity.Current is null && IsBackground.Value;
+
+    /// <summary>
+    /// Leaves the current trace for the rest of the calling <c>async</c> method, and for the work that it starts. Their
+    /// calls have spans only below an activity that is started later. Call it only from an <c>async</c> method.
+    /// </summary>
+    public static void Begin()
+    {
+        Activity.Current = null;
+        IsBackground.Value = true;
+    }
+}
