@@ -10,8 +10,7 @@ builder.AddKvorum(options => builder.Configuration.Bind("Kvorum", options));
 builder.Logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.Error); // Not every probe.
 builder.Services.AddKvorumCache();
 builder.Services.AddKvorumDictionary<Delivery>("receipts");
-builder.Services.AddKvorumQueue<Delivery>("deliveries", attemptsMax: 3);
-builder.Services.AddHostedService<DeliveryWorker>();
+builder.Services.AddKvorumWorker<Delivery, DeliveryHandler>("deliveries", attemptsMax: 3);
 var app = builder.Build();
 
 // An outage is the caller's cue to retry, and the client has already logged it.

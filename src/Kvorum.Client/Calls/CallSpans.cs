@@ -21,6 +21,15 @@ internal static class CallSpans
             ])
         : null;
 
+    /// <summary>Starts the span of a worker's job, which is the parent of the job's calls.</summary>
+    public static Activity? StartJob(string queue, long attempt) => Source.StartActivity(
+        $"process {queue}", ActivityKind.Consumer, default(ActivityContext),
+        [
+            new("messaging.system", "kvorum"), new("messaging.destination.name", queue),
+            new("messaging.operation.name", "process"), new("messaging.operation.type", "process"),
+            new("kvorum.queue.attempt", attempt),
+        ]);
+
     /// <summary>The last attempt's endpoint stays.</summary>
     public static void SetServer(this Activity span, Uri url) =>
         span.SetTag("server.address", url.IdnHost).SetTag("server.port", url.Port);

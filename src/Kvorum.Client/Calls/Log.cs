@@ -91,4 +91,14 @@ internal static partial class Log
 
     [LoggerMessage(4174, LogLevel.Warning, "The queue's other items pass {Key}, which cannot be delivered: {Problem}")]
     public static partial void ItemPassed(this ILogger logger, string key, string problem);
+
+    [LoggerMessage(4175, LogLevel.Warning, "Attempt {Attempt} of a job in queue {Queue} failed.")]
+    public static partial void JobFailed(this ILogger logger, Exception failure, long attempt, string queue);
+
+    [LoggerMessage(4176, LogLevel.Warning,
+        "Attempt {Attempt} of a job in queue {Queue} was cancelled, because its reservation was lost.")]
+    public static partial void JobLost(this ILogger logger, long attempt, string queue);
+
+    [LoggerMessage(EventId = 4177, Message = "The worker of queue {Queue} cannot take an item; will retry: {Problem}")]
+    public static partial void TakeFailed(this ILogger logger, LogLevel level, string queue, string problem);
 }

@@ -24,6 +24,8 @@ namespace Kvorum.Client;
 public sealed class DistributedQueue<T>
     where T : notnull
 {
+    private const int HandlersMax = 1_000;
+
     private readonly KvorumClient _client;
     private readonly ValueCodec<T> _codec;
     private readonly TimeSpan _ttl;
@@ -89,7 +91,8 @@ public sealed class DistributedQueue<T>
 
     /// <summary>
     /// The application's shutdown, such as <c>IHostApplicationLifetime.ApplicationStopping</c>. An item that is
-    /// disposed after it has fired returns at once, and the attempt is not counted.
+    /// disposed after it has fired returns at once, and the attempt is not counted. Nor is it counted if the client
+    /// is disposed first.
     /// </summary>
     public CancellationToken Stopping
     {
@@ -142,7 +145,29 @@ public sealed class DistributedQueue<T>
     /// <exception cref="KvorumUnreadableValueException">
     /// The first item cannot be deserialized, and <see cref="AttemptsMax"/> is null. That counts as a failed attempt.
     /// </exception>
-    public Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) => _consumer.TakeAsync(_ttl, cancel);
+    public Task<TakenItem<T>> TakeAsync(CancellationToken cancel = default) =>
+        _consumer.TakeAsync(_ttl, stop: CancellationToken.None, cancel);
+
+    /// <summary>
+    /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> fires. It then waits for
+    /// the running handlers and returns. Outages, lost items and failing handlers are logged, and do not end it.
+    /// </summary>
+    /// <param name="handler">
+    /// Returning completes the item, unless the handler has called its <c>CompleteAsync</c> or disposed it. Throwing
+    /// fails the attempt, except during a stop. The token fires when the item is lost or the worker stops.
+    /// </param>
+    /// <param name="concurrencyMax">How many handlers run at a time: 1 to 1,000. Each needs a lease.</param>
+    /// <exception cref="ObjectDisposedException">The client was disposed before the worker was stopped.</exception>
+    public Task ProcessAsync(
+        Func<TakenItem<T>, CancellationToken, Task> handler, int concurrencyMax = 1,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        ArgumentOutOfRangeException.ThrowIfLessThan(concurrencyMax, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(concurrencyMax, HandlersMax);
+        return new QueueWorker<T>(_client, _keys, stop => _consumer.TakeAsync(_ttl, stop, stop), handler)
+            .RunAsync(concurrencyMax, Stopping, cancellationToken);
+    }
 
     /// <summary>Counts the items, including those that are taken or delayed, but no dead letters.</summary>
     public Task<long> CountAsync(CancellationToken cancel = default) =>

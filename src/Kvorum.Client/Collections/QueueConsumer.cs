@@ -31,15 +31,17 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
     public CancellationToken Stopping { get; set; }
 
-    public async Task<TakenItem<T>> TakeAsync(TimeSpan ttl, CancellationToken cancel)
+    /// <param name="stop">Marks an orderly stop for this item, in addition to <see cref="Stopping"/>.</param>
+    public async Task<TakenItem<T>> TakeAsync(TimeSpan ttl, CancellationToken stop, CancellationToken cancel)
     {
         var oldError = _stuck.LastError;
         while (true)
         {
             try
             {
-                if (await LeasedWork.RunAsync(client, ttl, (lease, end) => TakeOnAsync(lease, oldError, end), cancel)
-                    .ConfigureAwait(false) is { } taken)
+                var taken = await LeasedWork.RunAsync(
+                    client, ttl, (lease, end) => TakeOnAsync(lease, oldError, stop, end), cancel).ConfigureAwait(false);
+                if (taken is not null)
                 {
                     return taken;
                 }
@@ -215,7 +217,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <returns>Null if the lease holds a stuck item, which only the end of the lease gives back.</returns>
-    private async Task<TakenItem<T>?> TakeOnAsync(Lease lease, Exception? oldError, CancellationToken cancel)
+    private async Task<TakenItem<T>?> TakeOnAsync(
+        Lease lease, Exception? oldError, CancellationToken stop, CancellationToken cancel)
     {
         var waiter = new QueueWaiter(client, keys);
         while (true)
@@ -230,7 +233,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 try
                 {
                     var value = codec.Decode(own.Item.Value, own.Item.Key, own.Item.CreateRevision);
-                    return new TakenItem<T>(client, writer, own, value, AttemptsMax, Stopping);
+                    return new TakenItem<T>(
+                        client, writer, own, value, AttemptsMax,
+                        () => stop.IsCancellationRequested || Stopping.IsCancellationRequested);
                 }
                 catch (KvorumUnreadableValueException e)
                 {

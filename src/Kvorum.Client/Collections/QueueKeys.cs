@@ -7,6 +7,8 @@ internal readonly record struct ItemChange(Bytes Marker, long Revision, bool IsF
 /// <summary>The keys of a queue (docs/formats.md).</summary>
 internal sealed class QueueKeys(string name)
 {
+    public string Name { get; } = name;
+
     public Bytes Items { get; } = $"{name}/items/";
 
     /// <summary>Consumers of every release skip an item while its id is also here.</summary>

@@ -15,20 +15,21 @@ public sealed class TakenItem<T> : HeldLock
     private readonly QueueWriter _writer;
     private readonly Reservation _own;
     private readonly int? _attemptsMax;
-    private readonly CancellationToken _stopping;
+    private readonly Func<bool> _isStopping;
     private readonly Lazy<Task> _refund;
+    private volatile bool _isCompleting;
     private volatile bool _isCompleted;
     private volatile bool _isReleased;
 
     internal TakenItem(
-        KvorumClient client, QueueWriter writer, Reservation own, T value, int? attemptsMax, CancellationToken stopping)
+        KvorumClient client, QueueWriter writer, Reservation own, T value, int? attemptsMax, Func<bool> isStopping)
         : base(client, own.Place, isWatched: false)
     {
         _client = client;
         _writer = writer;
         _own = own;
         _attemptsMax = attemptsMax;
-        _stopping = stopping;
+        _isStopping = isStopping;
         Value = value;
         _refund = new(RefundAsync);
         own.Place.Lease.Protect(() => _refund.Value);
@@ -40,6 +41,9 @@ public sealed class TakenItem<T> : HeldLock
     /// The number of this attempt, from 1. It counts even if its consumer crashes, but not if it is stopping.
     /// </summary>
     public long Attempt => _own.Attempt;
+
+    /// <summary>Whether the holder has disposed the item, or has tried to complete it.</summary>
+    internal bool IsSettled => _isCompleting || _isReleased;
 
     /// <summary>The next consumer of a held item writes the same key.</summary>
     private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
@@ -55,6 +59,8 @@ public sealed class TakenItem<T> : HeldLock
     /// </exception>
     public async Task CompleteAsync(IReadOnlyList<Step>? steps = null, CancellationToken cancel = default)
     {
+        _isCompleting = true;
+
         // Deleting the marker also fences a consumer of an older release, which does not know that an item is held.
         var complete = new Transaction().Then(Step.Delete(_own.Item.Key), Step.Delete(_own.Marker))
             .Then([.. steps ?? []]);
@@ -76,7 +82,7 @@ public sealed class TakenItem<T> : HeldLock
     private async Task RefundAsync()
     {
         BackgroundCalls.Begin();
-        if (_isCompleted || !_stopping.IsCancellationRequested || _own.Place.Lease.IsReplaced)
+        if (_isCompleted || !_isStopping() || _own.Place.Lease.IsReplaced)
         {
             return;
         }
@@ -101,7 +107,7 @@ public sealed class TakenItem<T> : HeldLock
         await AnnounceReleaseAsync().ConfigureAwait(false);
         try
         {
-            if (_stopping.IsCancellationRequested)
+            if (_isStopping())
             {
                 await _writer.ReturnAsync(_own.Guard(), _own.Item, Attempt - 1).ConfigureAwait(false);
             }

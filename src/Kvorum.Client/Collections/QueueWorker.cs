@@ -1,0 +1,120 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Client;
+
+/// <summary>Runs a handler for the items of a queue, through outages, lost items and failing handlers.</summary>
+/// <param name="take">Waits for an item. The token ends the wait, and marks an orderly stop for the item.</param>
+internal sealed class QueueWorker<T>(
+    KvorumClient client, QueueKeys keys, Func<CancellationToken, Task<TakenItem<T>>> take,
+    Func<TakenItem<T>, CancellationToken, Task> handler)
+{
+    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+
+    /// <summary>1 from a failed take to the next successful one, so that a lasting refusal is one warning.</summary>
+    private int _isFailing;
+
+    /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
+    public async Task RunAsync(int concurrencyMax, CancellationToken stopping, CancellationToken cancel)
+    {
+        Activity.Current = null; // Each job is a trace of its own.
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancel);
+        Task[] loops =
+        [
+            QueueMetrics.ReportAsync(client, keys, stop.Token),
+            .. Enumerable.Range(0, concurrencyMax)
+                .Select(_ => Task.Run(() => ConsumeAsync(stop.Token), CancellationToken.None)),
+        ];
+        await Task.WhenAny(loops).ConfigureAwait(false);
+        await stop.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(loops).ConfigureAwait(false);
+    }
+
+    private async Task ConsumeAsync(CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            ObjectDisposedException.ThrowIf(client.IsClosing, client);
+            var taken = await TryTakeAsync(stop).ConfigureAwait(false);
+            if (taken is not null)
+            {
+                await ProcessAsync(taken, stop).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task<TakenItem<T>?> TryTakeAsync(CancellationToken stop)
+    {
+        BackgroundCalls.Begin();
+        try
+        {
+            var taken = await take(stop).ConfigureAwait(false);
+            Volatile.Write(ref _isFailing, 0);
+            return taken;
+        }
+        catch (Exception) when (stop.IsCancellationRequested || client.IsClosing)
+        {
+            return null;
+        }
+        catch (KvorumClientException e)
+        {
+            var wasFailing = Interlocked.Exchange(ref _isFailing, 1) == 1;
+            client.Logger.TakeFailed(wasFailing ? LogLevel.Debug : LogLevel.Warning, keys.Name, e.Message);
+            await Task.Delay(RetryPause, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return null;
+        }
+    }
+
+    private async Task ProcessAsync(TakenItem<T> taken, CancellationToken stop)
+    {
+        using var span = CallSpans.StartJob(keys.Name, taken.Attempt);
+        using var work = CancellationTokenSource.CreateLinkedTokenSource(stop, taken.Lost);
+        try
+        {
+            work.Token.ThrowIfCancellationRequested();
+            await handler(taken, work.Token).ConfigureAwait(false);
+            await CompleteAsync(taken, work.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            // Disposing the item returns it to the queue without using the attempt.
+        }
+        catch (OperationCanceledException e) when (taken.Lost.IsCancellationRequested)
+        {
+            span?.Fail(e);
+            client.Logger.JobLost(taken.Attempt, keys.Name);
+        }
+        catch (Exception e)
+        {
+            span?.Fail(e);
+            client.Logger.JobFailed(e, taken.Attempt, keys.Name);
+        }
+        finally
+        {
+            await taken.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Completes a finished job. It tries once even during a stop, so that the job is not repeated.</summary>
+    private async Task CompleteAsync(TakenItem<T> taken, CancellationToken retries)
+    {
+        // If the handler's own completion failed, another one would remove the item without the handler's steps.
+        if (taken.IsSettled)
+        {
+            return;
+        }
+
+        while (true)
+        {
+            try
+            {
+                await taken.CompleteAsync(steps: null, CancellationToken.None).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)
+            {
+                await Task.Delay(RetryPause, client.Time, retries).ConfigureAwait(false);
+            }
+        }
+    }
+}
