@@ -65,7 +65,7 @@ internal static class CommandParser
     {
         var command = parsed.CommandResult.Command;
         string[] own = [.. command.Options.Where(option => !option.Hidden).Select(option => option.Name), "--help"];
-        var check = new OptionTypos(parsed.RootCommandResult.Command, own);
+        var check = new OptionTypos(parsed.RootCommandResult.Command, own, command);
         var words = Words(parsed, typed).ToList();
         var refused = words.Where(word => check.Refuses(word.Text, PlaceOf(command, word.Owner)));
 

@@ -3,6 +3,14 @@ namespace Kvorum.Commands.Parsing;
 /// <summary>Options that people know from other tools.</summary>
 internal static class ForeignOptions
 {
+    private static readonly string[] EtcdctlGlobal =
+    [
+        "--cacert", "--cert", "--command-timeout", "--debug", "--dial-timeout", "--discovery-srv",
+        "--discovery-srv-name", "--endpoints", "--help", "--hex", "--insecure-discovery", "--insecure-skip-tls-verify",
+        "--insecure-transport", "--keepalive-time", "--keepalive-timeout", "--key", "--password", "--user",
+        "--write-out", "-d", "-h", "-w",
+    ];
+
     /// <summary>Every option in the help of etcdctl 3.4.23 and 3.5.16.</summary>
     public static IReadOnlyList<string> Etcdctl { get; } =
     [
@@ -19,6 +27,15 @@ internal static class ForeignOptions
         "--progress-notify", "--range", "--rev", "--skip-hash-check", "--sort-by", "--transformer", "--ttl", "--user",
         "--wal-dir", "--write-out", "-d", "-h", "-i", "-l", "-w",
     ];
+
+    /// <returns>etcdctl's options for a command that stores a value; for any other command, all its options.</returns>
+    public static IReadOnlyList<string> EtcdctlFor(string? command) => command switch
+    {
+        "put" => [.. EtcdctlGlobal, "--ignore-lease", "--ignore-value", "--lease", "--prev-kv"],
+        "elect" => [.. EtcdctlGlobal, "--listen", "-l"],
+        "append" => ["-h"], // etcdctl has no such command.
+        _ => Etcdctl,
+    };
 
     /// <returns>The option among <paramref name="own"/> that has the same purpose, or null.</returns>
     public static string? Equivalent(string name, IReadOnlyList<string> own)

@@ -22,8 +22,14 @@ internal enum WordPlace
 
 /// <summary>Tells a mistyped option from an argument that begins with a dash (docs/cli.md).</summary>
 /// <param name="own">The options of the command that was typed.</param>
-internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> own)
+/// <param name="command">That command; for a verb of the shell, the command that does the same, if any.</param>
+internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> own, Command? command = null)
 {
+    private IReadOnlyList<string> Foreign => ForeignOptions.EtcdctlFor(command?.Name);
+
+    /// <summary>Other commands' options are excluded, so that a new one never makes a script's value invalid.</summary>
+    private IEnumerable<string> Related => command is null ? Foreign : OptionsOf(command).Concat(Foreign);
+
     private IEnumerable<string> Known => OptionsUnder(root).Concat(ForeignOptions.Etcdctl);
 
     /// <summary>Omits a joined value, which may be a password.</summary>
@@ -79,7 +85,7 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
             && (Suggestion.IsWithin(1, name, option) || option.StartsWith(name, StringComparison.Ordinal));
     }
 
-    /// <summary>Among hundreds of options, most short words are one edit from some: --foo from --for.</summary>
+    /// <summary>Short names allow fewer edits, because most short words are one edit from some option.</summary>
     private bool IsNearOption(string name)
     {
         var (ownEdits, otherEdits) = name.Count(char.IsLetterOrDigit) switch
@@ -91,18 +97,20 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
         };
         return own.Any(option => Suggestion.IsWithin(ownEdits, name, option)
                 || (ownEdits > 0 && option.StartsWith(name, StringComparison.Ordinal)))
-            || Known.Any(option => Suggestion.IsWithin(otherEdits, name, option));
+            || Related.Any(option => Suggestion.IsWithin(otherEdits, name, option));
     }
 
-    /// <summary>Other commands' options of one word do not count: -name and -verbose are ordinary values.</summary>
+    /// <summary>etcdctl's options of one word do not count: -name and -debug are ordinary values.</summary>
     private bool IsOptionWithOneDash(string name) =>
-        name is "-o" or "-ojson" or "-wjson" || ForeignOptions.Etcdctl.Contains(name)
-        || own.Concat(Known.Where(option => option.LastIndexOf('-') > 1))
+        name is "-o" or "-ojson" || Foreign.Contains(name is "-wjson" ? "-w" : name)
+        || own.Concat(Related.Where(option => option.LastIndexOf('-') > 1))
             .Any(option => Suggestion.IsWithin(0, name[1..], option));
 
-    private static IEnumerable<string> OptionsUnder(Command command) => command.Options
-        .Where(option => !option.Hidden).Select(option => option.Name)
-        .Concat(command.Subcommands.SelectMany(OptionsUnder));
+    private static IEnumerable<string> OptionsOf(Command command) =>
+        command.Options.Where(option => !option.Hidden).Select(option => option.Name);
+
+    private static IEnumerable<string> OptionsUnder(Command command) =>
+        OptionsOf(command).Concat(command.Subcommands.SelectMany(OptionsUnder));
 
     /// <summary>One dash, then neither a few flags (-lR) nor a word with an optional number (-ttl60).</summary>
     [GeneratedRegex(@"\A-(?![A-Za-z][a-z-]*\d*\z)\w[\w.-]{4,}\z")]

@@ -36,7 +36,8 @@ internal static class ShellArguments
     private static void CheckOptions(Command root, ShellVerb verb, List<CommandWord> words, Action<string> warn)
     {
         string[] own = verb.Option is null ? [] : [verb.Option.Split(' ')[0]];
-        var check = new OptionTypos(root, own);
+        var command = root.Subcommands.FirstOrDefault(one => one.Name == verb.Name || verb.Aliases.Contains(one.Name));
+        var check = new OptionTypos(root, own, command);
         foreach (var (index, word) in words.Index().Where(entry => !entry.Item.IsQuoted))
         {
             var argument = verb.Arguments.Split(' ').ElementAtOrDefault(index)?.Trim('[', ']');
