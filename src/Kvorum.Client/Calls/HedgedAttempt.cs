@@ -1,3 +1,5 @@
+using Kvorum.Protocol.Grpc;
+
 namespace Kvorum.Client;
 
 /// <summary>
@@ -10,7 +12,7 @@ internal static class HedgedAttempt
     public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(400);
 
     /// <param name="ask">Makes one attempt at the endpoint with this index.</param>
-    /// <returns>The earliest response, or else the first endpoint's failure.</returns>
+    /// <returns>Another endpoint's earlier success, or else the first endpoint's result.</returns>
     public static async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync<T>(
         int first, int endpointCount, Func<int, CancellationToken, Task<Attempt<T>>> ask, TimeProvider time,
         CancellationToken cancel)
@@ -35,8 +37,10 @@ internal static class HedgedAttempt
                     return (first, mayBeApplied ? attempt with { Outcome = AttemptOutcome.Unknown } : attempt);
                 }
 
+                // Another endpoint's refusal counts only if it shows that a copy of the request was applied.
                 var hedge = others.Find(other => other.Task == done);
-                if (isAnswered)
+                if (isAnswered && (attempt.Code is GrpcStatusCode.Ok
+                    || Caller.Refusal(attempt.Code, attempt.Problem).Causes is FailureCauses.LeaseExists))
                 {
                     return (hedge.Index, attempt);
                 }

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace Kvorum.Client;
 
 /// <summary>Options that every call accepts.</summary>
@@ -94,12 +96,14 @@ public sealed record LeaseOptions : CallOptions
     /// Marks the lease of a lock. After <see cref="KvorumClient.LeaveLocksToExpire"/>, disposing the client does not
     /// revoke it, despite <see cref="EndsWithClient"/>.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool ProtectsWork { get; init; }
 
     /// <summary>
     /// Also sends the grant to the other endpoints if the first is silent for 400 ms, and takes the earliest response.
     /// Locks use this, so that one silent node does not use up a short wait.
     /// </summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public bool IsHedged { get; init; }
 }
 

@@ -211,6 +211,12 @@ internal sealed class ClientLeases(Caller caller)
                 exists = true; // Of 2^63 ids nobody else has drawn this one: our own grant was sent twice.
             }
 
+            if (method.IsHedged)
+            {
+                // A short wait has no time for another request, and a node grants at least the requested time.
+                return TimeSpan.FromSeconds(seconds);
+            }
+
             var find = new V3.LeaseTimeToLiveRequest { ID = id };
             var found = await caller.ReadAsync(EtcdMethods.LeaseTimeToLive, find, timeout, CancellationToken.None)
                 .ConfigureAwait(false);

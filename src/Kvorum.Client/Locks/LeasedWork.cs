@@ -92,7 +92,7 @@ internal static class LeasedWork
         }
 
         LeaseOptions Options() =>
-            new() { EndsWithClient = true, Timeout = limit?.RequestTimeout, IsHedged = limit is { CanGiveUp: true } };
+            new() { EndsWithClient = true, Timeout = limit?.RequestTimeout, IsHedged = limit is { IsShort: true } };
     }
 
     /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>

@@ -35,8 +35,8 @@ internal sealed class WaitLimit : IDisposable
     /// </summary>
     public CancellationToken GivenUp => _givenUp.Token;
 
-    /// <summary>Whether <see cref="GivenUp"/> can fire.</summary>
-    public bool CanGiveUp => _wait > TimeSpan.Zero && _options.WaitsThroughOutages;
+    /// <summary>Whether <see cref="GivenUp"/> can fire before a request has tried every endpoint.</summary>
+    public bool IsShort => _wait > TimeSpan.Zero && _wait < _options.Timeout && _options.WaitsThroughOutages;
 
     /// <summary>
     /// The timeout of the next request; null for the client's. Each endpoint gets a share of it, so a frozen node does
@@ -65,7 +65,7 @@ internal sealed class WaitLimit : IDisposable
         _givenUp.Dispose();
     }
 
-    private TimeSpan DelayOf(TimeSpan afterWait, TimeSpan min) => CanGiveUp
+    private TimeSpan DelayOf(TimeSpan afterWait, TimeSpan min) => _wait > TimeSpan.Zero && _options.WaitsThroughOutages
         ? TimeSpan.FromTicks(
             Math.Clamp((_wait + afterWait - _options.Time.GetElapsedTime(_beganAt)).Ticks, min.Ticks, DelayMax.Ticks))
         : Timeout.InfiniteTimeSpan;
