@@ -9,6 +9,7 @@ namespace Kvorum.Client;
 [SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the third argument tells overloads apart.")]
 public static class KvorumWorkers
 {
+    private const int HandlersMax = 1_000;
     private const string Trimming = "Reflection over T; trimmed applications pass a serializer.";
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
 
@@ -58,6 +59,7 @@ public static class KvorumWorkers
         where THandler : class, IQueueHandler<T>
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(concurrencyMax, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(concurrencyMax, HandlersMax);
         services.TryAddScoped<THandler>();
         return services.AddSingleton<IHostedService>(provider => hasSettings && CountQueues<T>(services, name) > 1
             ? throw new InvalidOperationException(

@@ -11,6 +11,9 @@ internal sealed class QueueWorker<T>(
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
+    /// <summary>The next item is probably readable, but an item that cannot move must not cause a busy loop.</summary>
+    private static readonly TimeSpan UnreadablePause = TimeSpan.FromMilliseconds(50);
+
     /// <summary>1 from a failed take to the next successful one, so that a lasting refusal is one warning.</summary>
     private int _isFailing;
 
@@ -60,7 +63,8 @@ internal sealed class QueueWorker<T>(
         {
             var wasFailing = Interlocked.Exchange(ref _isFailing, 1) == 1;
             client.Logger.TakeFailed(wasFailing ? LogLevel.Debug : LogLevel.Warning, keys.Name, e.Message);
-            await Task.Delay(RetryPause, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var pause = e is KvorumUnreadableValueException ? UnreadablePause : RetryPause;
+            await Task.Delay(pause, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return null;
         }
     }
