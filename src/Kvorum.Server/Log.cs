@@ -198,6 +198,10 @@ internal static partial class Log
     [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed unexpectedly; restarting it.")]
     public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
 
+    /// <summary>Accompanies event 2870, because alerts that were written for release 0.4 match this id.</summary>
+    [LoggerMessage(2862, LogLevel.Error, "The self-check failed unexpectedly.")]
+    public static partial void SelfCheckFailed(this ILogger logger, Exception error);
+
     [LoggerMessage(2870, LogLevel.Error, "Background job {Job} failed unexpectedly (failure {Count} since the start).")]
     public static partial void JobFailed(this ILogger logger, Exception error, string job, long count);
 

@@ -139,6 +139,10 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
             if (isDue)
             {
                 logger.JobFailed(error, $"{job}", count + 1);
+                if (job is Job.SelfCheck)
+                {
+                    logger.SelfCheckFailed(error);
+                }
             }
         }
     }
