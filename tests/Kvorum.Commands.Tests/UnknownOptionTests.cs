@@ -24,7 +24,9 @@ public sealed class UnknownOptionTests
             {
                 var isValue = count < command.Arguments.Count
                     && command.Arguments.ElementAtOrDefault(at - path.Length)?.Name is "VALUE" or "ITEM";
-                string[] options = ["--dryrun", "--write-out=json", "-w", .. isValue ? [] : new[] { "--xyzzy", "-z" }];
+                string[] options = !isValue ? ["--dryrun", "--write-out=json", "-w", "--xyzzy", "-z"]
+                    : path is ["append"] ? ["--timeuot"]
+                    : ["--timeuot", "--write-out=json", "-w"];
                 foreach (var option in options)
                 {
                     Assert.StartsWith(
@@ -35,9 +37,34 @@ public sealed class UnknownOptionTests
     });
 
     [Fact]
-    public void No_option_of_etcdctl_is_stored_as_a_value() => Assert.All(
-        ForeignOptions.Etcdctl.Except(["-h", "--help"]),
+    public void No_option_of_etcdctls_put_is_stored_as_a_value() => Assert.All(
+        ForeignOptions.EtcdctlFor("put").Except(["-h", "--help"]),
         option => Assert.Contains(option, Refusal(["put", "k", option])));
+
+    [Fact]
+    public void Recorded_command_lines_keep_their_meaning() => Assert.All(
+        Repository.Read("tests/Kvorum.Commands.Tests/ReleasedCommandLines.txt").Split('\n')
+            .Where(line => line is [not '#', ..]).Select(line => line.Split(' ')),
+        row =>
+        {
+            if (row[0] == "refused")
+            {
+                Assert.StartsWith("Unknown option", Refusal(row[1..]));
+                return;
+            }
+
+            Assert.Equal(row[^1], Parse(row[1..]).GetValue<string>(row[0]));
+        });
+
+    [Fact]
+    public void A_new_flag_changes_nothing_for_another_command()
+    {
+        _root.Subcommands.Add(new Command("novel") { new Option<bool>("--brand-new") });
+
+        Assert.Equal("--brand-new", Parse(["put", "k", "--brand-new"]).GetValue<string>("VALUE"));
+        Assert.Equal("-brand-new", Parse(["get", "-brand-new"]).GetValue<string>("KEY"));
+        Assert.Equal("k --brand-new", Shell("put k --brand-new"));
+    }
 
     [Theory]
     [InlineData("-", 0)]
@@ -121,9 +148,10 @@ public sealed class UnknownOptionTests
         {
             for (var at = 0; at <= verb.ArgumentsMax; at++)
             {
-                var line = $"{verb.Name} {string.Join(' ', Enumerable.Repeat("1", at))} --prev-kv";
+                var option = verb.Name == "append" && at == 1 ? "--timeout" : "--prev-kv";
+                var line = $"{verb.Name} {string.Join(' ', Enumerable.Repeat("1", at))} {option}";
                 Assert.StartsWith(
-                    "Unknown option '--prev-kv'.", Assert.Throws<UsageException>(() => Shell(line)).Message);
+                    $"Unknown option '{option}'.", Assert.Throws<UsageException>(() => Shell(line)).Message);
             }
         });
 

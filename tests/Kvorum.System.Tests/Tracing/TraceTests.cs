@@ -76,17 +76,27 @@ public sealed class TraceTests(TracedCluster traced) : IClassFixture<TracedClust
     }
 
     [Fact]
-    public async Task A_leases_renewals_stay_out_of_the_trace_that_granted_it()
+    public async Task A_leases_renewals_have_no_spans()
     {
         using var client = Connect(traced.Cluster.Nodes[0].ClientUrl);
         Lease? lease = null;
 
-        var trace = await TracedCluster.TraceAsync(async () =>
-            lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(3)));
+        await TracedCluster.TraceAsync(async () => lease = await client.GrantLeaseAsync(TimeSpan.FromSeconds(3)));
 
         await using var renewed = lease;
-        await Wait.UntilAsync("a renewal", Wait.Usual, () => Receiver.Spans.Any(span => span.Name == "LeaseKeepAlive"));
-        Assert.DoesNotContain(Receiver.Spans, span => span.Trace == trace && span.Name == "LeaseKeepAlive");
+        Assert.NotNull(renewed);
+        var left = renewed.Left;
+        await Wait.UntilAsync("a renewal", Wait.Usual, () =>
+        {
+            var before = left;
+            left = renewed.Left;
+            return left > before;
+        });
+
+        // Spans are exported in the order in which they end.
+        var later = await TracedCluster.TraceAsync(() => Task.CompletedTask);
+        await Wait.UntilAsync("a later span", Wait.Usual, () => Receiver.Spans.Any(span => span.Trace == later));
+        Assert.DoesNotContain(Receiver.Spans, span => span.Name == "LeaseKeepAlive");
     }
 
     [Theory]

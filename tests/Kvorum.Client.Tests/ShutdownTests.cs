@@ -1,0 +1,94 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace Kvorum.Client.Tests;
+
+/// <summary>What the disposal of a host's client gives up, depending on whether the host's stop timed out.</summary>
+[Collection(ClusterCollection.Name)]
+public sealed class ShutdownTests(ClusterFixture nodes)
+{
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
+    private readonly string _name = $"shutdown-{Guid.NewGuid():N}";
+    private readonly KvorumClient _other = nodes.Client;
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Only_held_locks_are_left_to_expire_and_only_after_a_timeout(bool isLate)
+    {
+        using var host = await StartAsync();
+        var client = host.Services.GetRequiredService<KvorumClient>();
+        await using var held = await new DistributedLock(client, _name, Hour).AcquireAsync();
+        await using var released = await new DistributedLock(client, $"{_name}-released", Hour).AcquireAsync();
+        await using var handle = await new KvorumDistributedLock(_name, client, own => own.Expiry(Hour)).AcquireAsync();
+        await using var tied = await client.GrantLeaseAsync(Hour, new LeaseOptions { EndsWithClient = true });
+        var waiting = new DistributedLock(client, _name, Hour).AcquireAsync();
+        await Wait.UntilAsync("the waiter", Wait.Usual, async () => await CountAsync("/") == 2);
+        var isHandleHeld = new Transaction().If(handle.IsHeld);
+
+        await host.StopAsync(new CancellationToken(isLate));
+        await released.DisposeAsync();
+        await client.DisposeAsync();
+
+        Assert.True(held.Lost.IsCancellationRequested);
+        Assert.Equal(isLate ? 1 : 0, await CountAsync("/"));
+        Assert.Equal(isLate, (await _other.CommitAsync(isHandleHeld)).Succeeded);
+        Assert.Equal(0, await CountAsync("-released/"));
+        Assert.Null(await _other.FindLeaseAsync(tied.Id));
+        Assert.NotNull(await Record.ExceptionAsync(() => waiting));
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task An_item_that_outlasts_the_stop_uses_no_attempt(bool isLate, bool isQuotaFull)
+    {
+        using var host = await StartAsync();
+        var queue = new DistributedQueue<int>(_other, _name) { AttemptsMax = 1 };
+        await queue.EnqueueAsync(7);
+        await _other.Quotas.SetPrefixAsync($"{_name}/", new PrefixLimits { Keys = isQuotaFull ? 1 : 2 });
+        var taken = await host.Services.GetRequiredService<DistributedQueue<int>>().TakeAsync();
+        taken.Lost.Register(() => _ = taken.DisposeAsync().AsTask());
+
+        await host.StopAsync(new CancellationToken(isLate));
+        await host.Services.GetRequiredService<KvorumClient>().DisposeAsync();
+
+        if (isLate)
+        {
+            Assert.False((await queue.TryDequeueAsync()).Found);
+            await _other.RevokeLeaseAsync(taken.LeaseId);
+        }
+
+        await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal((7, 1), (again.Value, again.Attempt));
+        await _other.Quotas.RemovePrefixAsync($"{_name}/");
+    }
+
+    [Fact]
+    public async Task Disposing_a_client_without_a_stop_uses_the_attempt()
+    {
+        using var host = await StartAsync();
+        var queue = new DistributedQueue<int>(_other, _name);
+        await queue.EnqueueAsync(7);
+        await using var taken = await host.Services.GetRequiredService<DistributedQueue<int>>().TakeAsync();
+
+        await host.Services.GetRequiredService<KvorumClient>().DisposeAsync();
+
+        await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal(2, again.Attempt);
+    }
+
+    private Task<long> CountAsync(string suffix) => _other.CountAsync(KeyRange.Prefix(_name + suffix));
+
+    private async Task<IHost> StartAsync()
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddKvorumClient(_other.Options with { DisposalWait = Wait.Usual })
+            .AddKvorumQueue<int>(_name, ttl: Hour);
+        var host = builder.Build();
+        await host.StartAsync();
+        return host;
+    }
+}
