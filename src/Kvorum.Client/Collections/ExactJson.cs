@@ -48,7 +48,11 @@ internal sealed class ExactJson<T>
     public T? Read(ReadOnlySpan<byte> json) => Read(json, out _);
 
     /// <exception cref="ArgumentException">The value would come back changed.</exception>
-    public byte[] Write(T value, ChangedValuePolicy? policy = null) =>
+    /// <remarks>Releases 0.4 and 0.5 of the package Kvorum call this overload, so its signature must stay.</remarks>
+    public byte[] Write(T value) => Write(value, policy: null);
+
+    /// <exception cref="ArgumentException">The value would come back changed.</exception>
+    public byte[] Write(T value, ChangedValuePolicy? policy) =>
         Write(value, isMember: false, nameof(value), policy).Json;
 
     /// <param name="isStored">False for a lookup, which also accepts a member that cannot be stored.</param>
