@@ -5,6 +5,7 @@ using System.Runtime.Loader;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using Microsoft.Extensions.Logging.Abstractions;
 using static Kvorum.Client.Tests.ValueEffectTests;
 
 namespace Kvorum.Client.Tests;
@@ -203,6 +204,8 @@ public sealed class ReleasedValueTests
             byte[] bytes = ((dynamic)stored).ToArray();
             Assert.Equal(expected, show(today.Deserialize(bytes).Content));
             var own = today.Serialize(new(create()));
+            var strict = new ChangedValuePolicy(NullLogger.Instance, refuses: true);
+            Assert.Null(options is null ? Record.Exception(() => today.Json.Write(new(create()), strict)) : null);
             var convert = stored.GetType().GetMethod("op_Implicit", [typeof(byte[])]);
             Assert.Equal(expected, ShowOld(convert?.Invoke(null, [own.ToArray()])));
             var member = today.Json.WriteMember(new(create()), isStored: true);

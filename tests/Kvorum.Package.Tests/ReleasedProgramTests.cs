@@ -54,7 +54,8 @@ public sealed class ReleasedProgramTests(PackageFeed feed)
 
         """ + (releases.Contains("0.3") ? $"quota True 1\nalarms 0\nin-process {run}\n" : "")
         + (releases.Contains("0.4") ? $"attempt 1 of 1\nletter order True order\ntokens again {run} False\n" : "")
-        + (releases.Contains("0.5") ? "disposal True 1\n" : "");
+        + (releases.Contains("0.4") ? $"set {run == 1} 1\n" : "")
+        + (releases.Contains("0.5") ? $"disposal True 1\noffers {run}\n" : "");
 
     private void ReplaceLibraries(string output)
     {
