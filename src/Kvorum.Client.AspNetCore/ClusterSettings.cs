@@ -5,10 +5,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client;
 
-/// <summary>Settings that stand in a cluster, followed while the program runs.</summary>
+/// <summary>A configuration provider that loads settings from a cluster and follows their changes.</summary>
 internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 {
-    /// <summary>Between two tries to reach a cluster that was away when the program started.</summary>
+    /// <summary>The pause between attempts to reach a cluster that was unavailable at startup.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly KvorumClientOptions _options;
@@ -41,7 +41,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// <summary>Takes the application's loggers, unless the options name others.</summary>
     public void Offer(ILoggerFactory loggers) => (_options.Loggers as StartupLog)?.ForwardTo(loggers);
 
-    /// <summary>Ends what follows the settings, too: it lives by the client.</summary>
+    /// <summary>Disposes the client, which also ends the watch of the settings.</summary>
     public void Dispose()
     {
         _stop.Cancel();
@@ -70,7 +70,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (KvorumClientException e) when (_isOptional || _settings is not null)
         {
-            _logger.SettingsAway(_prefix, e.Message); // Those that were read before stay as they are.
+            _logger.SettingsAway(_prefix, e.Message); // The current settings stay in effect.
         }
         catch (KvorumRefusedException e)
         {
@@ -87,7 +87,10 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         _following ??= FollowAsync();
     }
 
-    /// <summary>By value: after a restore, a change can have an older revision than the one it undoes.</summary>
+    /// <summary>
+    /// Whether a change is already applied. It compares values, because after a restore a change can have an older
+    /// revision than the one it undoes.
+    /// </summary>
     private bool IsTaken(DictionaryChange<string> change) =>
         Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
             ? !change.IsRemoved && value == change.Value
@@ -156,7 +159,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     }
 
     /// <summary>
-    /// Takes all settings of one revision at once: who reads two that were changed together sees both or none.
+    /// Applies all settings of one revision atomically, so that a reader never sees half of a transaction.
     /// </summary>
     /// <returns>Whether any has changed.</returns>
     private bool Take(DistributedDictionary<string> settings)

@@ -20,7 +20,7 @@ namespace Kvorum.Client;
 /// </remarks>
 public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 {
-    /// <summary>Keys asked for at once while a whole range is read.</summary>
+    /// <summary>The most keys in one page of a scan.</summary>
     private const int ScanPageMax = 1_000;
 
     private readonly KvorumClientOptions _options;
@@ -72,7 +72,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// </summary>
     public CancellationToken ClusterReplaced => _caller.History.Now.Replaced;
 
-    /// <summary>The clock of all that waits in this library.</summary>
+    /// <summary>The clock for all timeouts and delays in this library.</summary>
     internal TimeProvider Time => _options.Time;
 
     internal KvorumClientOptions Options => _options;
@@ -314,10 +314,10 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         }
         catch (KvorumRefusedException e) when (request.Serializable && e.Reason == nameof(GrpcStatusCode.OutOfRange))
         {
-            // It does not know the revision yet.
+            // The node has not reached the revision yet.
         }
 
-        request.Serializable = false; // The node asked is behind; a quorum knows every revision anybody was told of.
+        request.Serializable = false; // The node lags; a linearizable read sees every acknowledged revision.
         var newest = await _caller.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
             .ConfigureAwait(false);
         return newest.Header.Revision >= (options?.Consistency.RevisionMin ?? 0)

@@ -30,7 +30,7 @@ internal static class CallSpans
             new("kvorum.queue.attempt", attempt),
         ]);
 
-    /// <summary>The last attempt's endpoint stays.</summary>
+    /// <summary>Records an attempt's endpoint, replacing that of any earlier attempt.</summary>
     public static void SetServer(this Activity span, Uri url) =>
         span.SetTag("server.address", url.IdnHost).SetTag("server.port", url.Port);
 

@@ -6,12 +6,12 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Makes calls: endpoint after endpoint until one answers or the time is over. Where and when to ask is decided by <see
-/// cref="Failover"/>, which the simulator runs as well.
+/// Sends a call to one endpoint after another, until one responds or the call times out. <see cref="Failover"/>, which
+/// the simulator also runs, chooses the endpoints and the timeouts.
 /// </summary>
 internal sealed class Caller(KvorumClientOptions options) : IDisposable
 {
-    /// <summary>The most that any node accepts, whatever its max-request-bytes. More is not sent.</summary>
+    /// <summary>The largest request that any node accepts, whatever its max-request-bytes.</summary>
     private const int RequestBytesMax = 32 * 1024 * 1024;
 
     private const string QuotaExceeded = "kvorum: quota exceeded";
@@ -47,27 +47,27 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
     public ClusterHistory History { get; } = new(options.Loggers.CreateLogger("Kvorum.Client"));
 
-    /// <summary>A call that changes nothing.</summary>
-    /// <param name="onData">Makes the timeout exclude transfers, and is told of their progress.</param>
+    /// <summary>Makes a read-only call.</summary>
+    /// <param name="onData">Is called as data arrives. If set, the timeout excludes the time of transfers.</param>
     public Task<TResponse> ReadAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel,
         Action? onData = null)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancel);
 
-    /// <summary>A write to the key space: however often it is sent, it takes effect once.</summary>
+    /// <summary>Makes a write with a session stamp, so that it takes effect once despite retries.</summary>
     public Task<TResponse> WriteAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancel);
 
-    /// <summary>A change that does no more when it comes twice.</summary>
+    /// <summary>Makes an idempotent write, which needs no session stamp.</summary>
     public Task<TResponse> RepeatableAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancel);
 
-    /// <summary>A repeatable change that goes on while the client is being disposed.</summary>
+    /// <summary>Makes an idempotent write that continues while the client is being disposed.</summary>
     public Task<TResponse> UntilClosedAsync<TResponse>(
         GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout)
         where TResponse : class, IMessage<TResponse> =>
@@ -91,7 +91,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <summary>For a caller that gives up while its request goes on. It says why attempts are failing.</summary>
+    /// <summary>Creates the exception for a caller that stops waiting, with the latest attempts' errors.</summary>
     public KvorumUnavailableException TimedOut(string message) => _failing?.Unavailable(message) ?? new(message);
 
     /// <summary>Ends all calls but those of <see cref="UntilClosedAsync"/>.</summary>
@@ -109,7 +109,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     {
         return code switch
         {
-            // First, because the rest of the message is a prefix or a name, which may resemble another error.
+            // This case comes first, because its message quotes a prefix or name that may resemble another error.
             _ when CausesOf(detail) is FailureCauses.QuotaExceeded and var cause => Rejected(code, detail, cause),
             GrpcStatusCode.OutOfRange when Has("compacted") => new KvorumCompactedException(compactedRevision: null),
             GrpcStatusCode.ResourceExhausted when detail.StartsWith(GrpcFraming.TooLarge, StringComparison.Ordinal) =>
@@ -130,7 +130,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             new(code.ToString(), $"The cluster rejected the request: {detail}.") { Causes = causes };
     }
 
-    /// <summary>For a status message or a watch's cancel reason.</summary>
+    /// <summary>Classifies a status message or a watch's cancel reason.</summary>
     public static FailureCauses CausesOf(string detail) =>
         detail.StartsWith(QuotaExceeded, StringComparison.Ordinal) ? FailureCauses.QuotaExceeded : FailureCauses.None;
 
@@ -233,8 +233,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>
-    /// The first number for a write in a new session. It is opened by a transaction of nothing: should the
-    /// cluster forget it, a write under a later number is refused instead of applied a second time.
+    /// Opens a session with an empty transaction, and returns the stamp for its first write. If the cluster evicts the
+    /// session, it then refuses a retry of that write instead of applying it again.
     /// </summary>
     private async Task<SessionStamp> OpenSessionAsync(Call call)
     {
@@ -284,9 +284,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
             else if (attempt.Problem.StartsWith(KvorumMetadata.UnknownSession, StringComparison.Ordinal))
             {
-                // The cluster has forgotten a session that was not used for long, and so the others that wait here,
-                // which are older. What was sent under this number and whose fate nobody told may have been applied
-                // before.
+                // The cluster has evicted this idle session, and therefore the older ones in the pool too. An earlier
+                // attempt with an unknown outcome may have been applied before the eviction.
                 _sessions.Clear();
                 call.Stamp = !call.Failover.MayBeApplied
                     ? await OpenSessionAsync(call).ConfigureAwait(false)
@@ -431,7 +430,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <summary>One call on its way from endpoint to endpoint.</summary>
+    /// <summary>The state of one call across its attempts.</summary>
     private sealed class Call(string name, bool isWrite, CallClock clock, CancellationToken cancel)
     {
         private (string? Text, FailureCauses Causes)[] _problems = [];
@@ -455,7 +454,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         /// <summary>The write for which this call opens a session.</summary>
         public Call? Parent { get; init; }
 
-        /// <summary>Of the last attempt.</summary>
+        /// <summary>The endpoint of the last attempt.</summary>
         public Uri? Server { get; set; }
 
         public CallClock Clock => clock;
@@ -465,7 +464,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public CancellationToken Cancel => cancel;
 
-        /// <summary>Makes it take effect once; null for what may come twice.</summary>
+        /// <summary>The stamp that deduplicates retries; null for an idempotent call.</summary>
         public SessionStamp? Stamp { get; set; }
 
         public Failover Failover { get; private set; } = new(1, clock.Limit);
@@ -479,7 +478,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
 
         public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes, bool isTimedOut)
         {
-            // A port that is no node's may also just drop the connection.
+            // A server that is not a node may also just drop the connection, so keep the earlier diagnosis.
             var known = _problems[endpoint].Causes;
             var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
 

@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Kvorum.Client;
 
-/// <summary>A method of etcd's interface: its path, and how its answers are read.</summary>
+/// <summary>A method of etcd's gRPC API, with its path and the parser of its responses.</summary>
 internal sealed record GrpcMethod<TResponse>(string Service, string Name, MessageParser<TResponse> Parser)
     where TResponse : class, IMessage<TResponse>
 {

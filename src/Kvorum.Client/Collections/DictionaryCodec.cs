@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Kvorum.Client;
 
-/// <summary>Between the dictionary's keys and values and those in the cluster.</summary>
+/// <summary>Converts a dictionary's keys and values to and from those in the cluster.</summary>
 internal sealed class DictionaryCodec<TValue>
     where TValue : notnull
 {
@@ -30,7 +30,7 @@ internal sealed class DictionaryCodec<TValue>
 
     public string Name { get; }
 
-    /// <summary>Where the dictionary's keys stand.</summary>
+    /// <summary>The range that holds the dictionary's keys.</summary>
     public KeyRange Range { get; }
 
     /// <summary>The key in the cluster.</summary>
@@ -40,7 +40,7 @@ internal sealed class DictionaryCodec<TValue>
         return Encode($"{Name}/{key}", nameof(key));
     }
 
-    /// <summary>The dictionary's key; for bytes that are no text, something that shows them.</summary>
+    /// <summary>Returns the dictionary's key, or a hexadecimal form if its bytes are not UTF-8.</summary>
     public string NameOf(Bytes key, out bool isForeign)
     {
         var own = key.Span[_prefix.Length..];
@@ -62,7 +62,7 @@ internal sealed class DictionaryCodec<TValue>
     public StoredValue<TValue> Decode(KeyValue found) => TryDecode(found, out var problem)
         ?? throw new UnreadableValue(found.Key, found.ModRevision, problem?.Message ?? "").ToException(problem);
 
-    /// <returns>Null when the serializer did not understand it.</returns>
+    /// <returns>Null if the value cannot be deserialized.</returns>
     public StoredValue<TValue>? TryDecode(KeyValue found, out Exception? problem)
     {
         problem = null;
@@ -72,7 +72,7 @@ internal sealed class DictionaryCodec<TValue>
         }
         catch (Exception e)
         {
-            problem = e; // Whatever it is: one value must not end the copy of all others.
+            problem = e; // One unreadable value must not stop the copy from updating.
             return null;
         }
     }

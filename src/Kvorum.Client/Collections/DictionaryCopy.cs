@@ -4,26 +4,26 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The local copy of a dictionary: reads all of it, then follows a watch, and reads it anew where that broke.
+/// The local copy of a dictionary. It loads all entries, follows a watch, and reloads if the watch cannot resume.
 /// </summary>
 internal sealed class DictionaryCopy<TValue>
     where TValue : notnull
 {
-    /// <summary>A copy is read so often while the cluster compacts faster than it can be read.</summary>
+    /// <summary>The most attempts to load the copy while compactions keep interrupting it.</summary>
     private const int ReadsMax = 10;
 
-    /// <summary>Bad values that are logged one by one, of those found at once.</summary>
+    /// <summary>The most unreadable values of one update that are logged individually.</summary>
     private const int ProblemsLoggedMax = 10;
 
     private const int PatienceDoublingsMax = 6;
 
-    /// <summary>Between two tries to read the copy anew.</summary>
+    /// <summary>The pause after a failed reload.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>A change that is known and not told within this time is asked of another node.</summary>
+    /// <summary>If the watch does not deliver a known change within this time, it moves to another node.</summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>For a change that the watch tells without being asked.</summary>
+    /// <summary>How long to wait for an expected event before requesting a progress notification.</summary>
     private static readonly TimeSpan TellingPause = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan FirstAskPause = TimeSpan.FromMilliseconds(10);
@@ -62,18 +62,19 @@ internal sealed class DictionaryCopy<TValue>
 
     public bool IsCurrent => _connection is { Watcher.IsCurrent: true };
 
-    /// <summary>Completes when a node has told all it knows for the first time, or never will.</summary>
+    /// <summary>Completes when the watch has caught up for the first time, or never will.</summary>
     public Task Followed => _followed.Task;
 
     private TimeProvider Time => _client.Options.Time;
 
     /// <summary>
-    /// Twice as long after each watch that was left in vain: the node may be slow to find what it must tell.
+    /// How long a watch may be silent. It doubles with each abandoned watch, because a node may be slow to find the
+    /// events.
     /// </summary>
     private TimeSpan Patience => SilenceMax * (1 << Math.Min(Volatile.Read(ref _leftInARow), PatienceDoublingsMax));
 
     /// <summary>Reads the whole dictionary as it is at one revision, and makes that the copy.</summary>
-    /// <exception cref="KvorumCompactedException">Ten times it was compacted before it was read.</exception>
+    /// <exception cref="KvorumCompactedException">A compaction interrupted each of ten attempts.</exception>
     public async Task ReadAsync(CancellationToken cancel)
     {
         for (var read = 1; ; read++)
@@ -94,7 +95,7 @@ internal sealed class DictionaryCopy<TValue>
         }
     }
 
-    /// <summary>Takes in every change until told to stop. Nothing but the end of the client ends it before.</summary>
+    /// <summary>Applies every change until the token fires or the client is disposed.</summary>
     public async Task FollowAsync(CancellationToken stop)
     {
         BackgroundCalls.Begin();
@@ -127,7 +128,7 @@ internal sealed class DictionaryCopy<TValue>
             }
             catch (OperationCanceledException)
             {
-                // Told to stop, or to go on at another node.
+                // The copy is stopping, or its watch is moving to another node.
             }
             catch (Exception e)
             {
@@ -141,9 +142,11 @@ internal sealed class DictionaryCopy<TValue>
     /// Waits until the copy is at a revision that some node is known to have. A watch that stays silent is begun anew
     /// at another node.
     /// </summary>
-    /// <param name="isTold">The revision changed the dictionary, so the watch tells of it without being asked.</param>
+    /// <param name="isTold">
+    /// The revision changed the dictionary, so the watch delivers it without a progress request.
+    /// </param>
     /// <param name="limit">How long to wait while no data arrives, or in all if transfers are failing.</param>
-    /// <returns>False when it did not come there in time, or changes no more.</returns>
+    /// <returns>False if the copy did not reach the revision in time, or has stopped updating.</returns>
     public async Task<bool> ReachAsync(long revision, bool isTold, TimeSpan limit, CancellationToken cancel)
     {
         var reached = _waiters.For(revision);
@@ -183,7 +186,7 @@ internal sealed class DictionaryCopy<TValue>
         return reached.IsCompletedSuccessfully;
     }
 
-    /// <param name="beginsWithAll">First tell what is there.</param>
+    /// <param name="beginsWithAll">Whether to yield the existing entries first.</param>
     public ChangeQueue<TValue> Subscribe(bool beginsWithAll)
     {
         lock (_publishing)
@@ -212,7 +215,7 @@ internal sealed class DictionaryCopy<TValue>
         }
     }
 
-    /// <summary>The copy changes no more. Readers of changes end, with the reason if there is one.</summary>
+    /// <summary>Stops updating the copy, and ends its subscriptions with the reason, if any.</summary>
     public void End(Exception? reason)
     {
         lock (_publishing)
@@ -296,7 +299,7 @@ internal sealed class DictionaryCopy<TValue>
                 }
                 else if (told.Changes.Count == 0)
                 {
-                    _ = connection.Watcher.AskProgressAsync(); // It stands. Has it told all? The answer comes here.
+                    _ = connection.Watcher.AskProgressAsync(); // The response shows when the new watch has caught up.
                 }
             }
         }
@@ -316,14 +319,14 @@ internal sealed class DictionaryCopy<TValue>
 
         if (told.Revision <= _picture.Revision)
         {
-            return; // A node that is behind tells how far it is.
+            return; // A lagging node reports its own, older revision.
         }
 
         Volatile.Write(ref _leftInARow, 0);
 
         if (told.Changes.Count == 0)
         {
-            _picture = _picture with { Revision = told.Revision }; // Readers of changes have nothing to hear.
+            _picture = _picture with { Revision = told.Revision }; // There is no change to publish.
             _waiters.Reached(told.Revision, _picture.Replaced);
             return;
         }
@@ -362,7 +365,7 @@ internal sealed class DictionaryCopy<TValue>
         }
     }
 
-    /// <summary>One watch, until it breaks for good or is left.</summary>
+    /// <summary>One watch, until it fails permanently or is abandoned.</summary>
     private sealed class Connection : IDisposable
     {
         private readonly CancellationTokenSource _left;
@@ -383,11 +386,11 @@ internal sealed class DictionaryCopy<TValue>
         {
             try
             {
-                _ = _left.CancelAsync(); // What goes on then does so on a thread of its own.
+                _ = _left.CancelAsync(); // The callbacks run on another thread.
             }
             catch (ObjectDisposedException)
             {
-                // It has ended by itself.
+                // The watch has already ended.
             }
         }
 

@@ -182,7 +182,7 @@ public sealed class DistributedList<T>
         }
         catch (KvorumCompactedException)
         {
-            return null; // This reader was behind for so long that changes were forgotten; the items are still there.
+            return null; // The missed changes were compacted, but the items still exist.
         }
     }
 

@@ -91,7 +91,7 @@ internal sealed class ExactJson<T>
         return isRepeatable ? [first.Whole, buffer[..(int)stream.Position]] : null;
     }) ?? [first.Whole];
 
-    /// <param name="parameter">What a refusal names; null to skip the check.</param>
+    /// <param name="parameter">The parameter name for the exception; null to skip the check.</param>
     private (byte[] Json, JsonRecording Recording) Write(
         T value, bool isMember, string? parameter, ChangedValuePolicy? policy)
     {

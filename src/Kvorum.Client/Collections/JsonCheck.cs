@@ -72,7 +72,9 @@ internal static class JsonCheck
     private static (string Reason, string Summary) Summarize((string Reason, object? Content) note) =>
         (note.Reason, Summary(note.Content, depth: 2));
 
-    /// <summary>Its items or public data. No getter runs, since one may have effects or follow a clock.</summary>
+    /// <summary>
+    /// Describes a value's items or public data. It calls no getter, since one may have effects or follow a clock.
+    /// </summary>
     private static string Summary(object? value, int depth) => value switch
     {
         null or IConvertible or IFormattable => $"{value ?? "null"}",

@@ -33,7 +33,7 @@ internal static class JsonMembers
         && (member.CustomConverter is not null || JsonContracts.Try(() => given.GetTypeInfo(member.PropertyType))
             is not { Kind: JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary });
 
-    /// <summary>Whether it is marked as not serialized.</summary>
+    /// <summary>Whether the member is marked as not serialized.</summary>
     public static bool IsMarked(JsonTypeInfo type, JsonPropertyInfo member) =>
         DeclarationOf(type, member) is { } declared && IsMarked(declared);
 
@@ -93,7 +93,8 @@ internal static class JsonMembers
         DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
 
     /// <summary>
-    /// By name, which also finds the attribute of Json.NET. Not [XmlIgnore]: it often marks data that XML cannot hold.
+    /// Matches attributes by name, which also finds Json.NET's. [XmlIgnore] does not count, because it often marks data
+    /// that XML cannot hold.
     /// </summary>
     private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
         mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always

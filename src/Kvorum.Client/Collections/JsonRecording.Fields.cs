@@ -11,7 +11,10 @@ namespace Kvorum.Client;
 // The public fields that the caller's contract lacks. Release 0.3 ignored them, so none may fail the serialization.
 internal sealed partial class JsonRecording
 {
-    /// <summary>The paths through a densely linked graph are too many to follow.</summary>
+    /// <summary>
+    /// Limits the back references that one serialization meets, because a densely linked graph has too many paths to
+    /// follow.
+    /// </summary>
     private const int BackReferencesMax = 100_000;
 
     /// <summary>The outermost fields: their names by offset in <see cref="Whole"/>, and their JSON.</summary>

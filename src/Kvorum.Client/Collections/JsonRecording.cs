@@ -7,7 +7,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>One serialization of a value, and what it met that its JSON does not show.</summary>
+/// <summary>Records one serialization of a value, including the state that its JSON omits.</summary>
 internal sealed partial class JsonRecording(bool isCopy)
 {
     [ThreadStatic]
@@ -27,7 +27,7 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <summary>What the JSON lacks. It is lost unless the copy has the same note.</summary>
     public List<(string Reason, object? Content)> Notes { get; } = [];
 
-    /// <summary>By JSON name; the root's is <c>$</c>.</summary>
+    /// <summary>The risk of each member, by JSON name. The root's name is <c>$</c>.</summary>
     public Dictionary<string, JsonRisk> Risks { get; } = [];
 
     /// <summary>Each member that was read, by JSON name, with its owner if the member is computed.</summary>

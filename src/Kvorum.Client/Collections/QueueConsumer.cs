@@ -20,8 +20,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     private readonly UnmovableItems _stuck = new(client.Time);
 
     /// <summary>
-    /// What is left of the front that a dequeue read. Replaced, never changed. Only an item that went back to its place
-    /// may stand ahead of these, and then waits for at most these.
+    /// The remaining items of the front that a dequeue read. The array is never modified. Only a returned item can be
+    /// ahead of them, and it waits for at most these items.
     /// </summary>
     private KeyValue[] _ahead = [];
 
@@ -98,7 +98,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 ahead = front.Items;
             }
 
-            Volatile.Write(ref _ahead, []); // Until the race is won; the others who use this object read anew.
+            Volatile.Write(ref _ahead, []); // Concurrent callers read the front again until this one has an item.
             var (items, values) = await ReadValuesAsync(ahead.Take(count), cancel).ConfigureAwait(false);
             if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancel)
                 .ConfigureAwait(false) is ({ } place, _))
@@ -120,7 +120,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
     /// <summary>Reads the front, after moving the items at its head whose consumers never recorded a failure.</summary>
     /// <param name="oldError">
-    /// That of a stuck item before this call. A newer one is thrown if only stuck items are left.
+    /// The last error of a stuck item before this call. A newer one is thrown if only stuck items are left.
     /// </param>
     private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancel)
     {
@@ -284,7 +284,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             [Step.Put(keys.MarkerOf(item.Key), default, lease.Id), Step.Touch(item.Key), Step.Get(item.Key)];
     }
 
-    /// <summary>The cluster does not keep a large response for a retry.</summary>
+    /// <summary>Finds the item that this lease reserved, if a retry's response was too large to be cached.</summary>
     private async Task<KeyValue?> FindMarkedAsync(KeyValue[] items, Lease lease)
     {
         var reads = new Transaction().Then([.. items.Select(item => Step.Get(keys.MarkerOf(item.Key)))]);
@@ -343,7 +343,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             all = keys.IfFree(items[i]).Then(steps(items[i])).Else(Step.Run(all));
         }
 
-        // Not cancelled: the item would be gone or counted, and nobody would have it. It ends in time by itself.
+        // Cancelling the commit could remove or reserve an item that no consumer receives. Its timeout limits it.
         cancel.ThrowIfCancellationRequested();
         var result = await client.CommitAsync(all, options: null, CancellationToken.None).ConfigureAwait(false);
         var place = 0;

@@ -1,7 +1,7 @@
 namespace Kvorum.Client;
 
-/// <summary>An item came or came back, or else was taken, delayed or removed.</summary>
-/// <param name="Marker">The key that would reserve it.</param>
+/// <summary>A change that made an item available, or that took, delayed or removed it.</summary>
+/// <param name="Marker">The key of the item's reservation.</param>
 internal readonly record struct ItemChange(Bytes Marker, long Revision, bool IsFree);
 
 /// <summary>The keys of a queue (docs/formats.md).</summary>

@@ -13,7 +13,10 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     private static readonly ListOptions Last =
         new() { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
 
-    /// <summary>A condition on a range needs the permission to read, a quota of work and a larger request.</summary>
+    /// <summary>
+    /// Set once an enqueue was refused. Later ones read the last stamp first, because a condition on a range needs read
+    /// permission, a quota of work and a larger request.
+    /// </summary>
     private volatile bool _readsFirst;
 
     private volatile bool _isReadDenied;
@@ -76,7 +79,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
     /// <summary>Moves an item to the dead letters, or behind the others for a delay.</summary>
     /// <param name="guard">Its conditions show that the item is the caller's to move.</param>
-    /// <param name="attempts">How many have failed.</param>
+    /// <param name="attempts">The number of failed attempts.</param>
     /// <returns>The item's new key; null if the conditions failed.</returns>
     public async Task<Bytes?> FailAsync(Func<Transaction> guard, KeyValue item, long attempts, int? attemptsMax)
     {
@@ -113,7 +116,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     }
 
     /// <summary>Returns a taken item to the front. Only a new key can take back an attempt.</summary>
-    /// <param name="attempts">How many count.</param>
+    /// <param name="attempts">The number of attempts that remain counted.</param>
     public Task<Bytes?> ReturnAsync(Transaction guard, KeyValue item, long attempts) =>
         MoveAsync(guard, item, KeyOf(new QueueId(ItemState.Retry, item.ModRevision, attempts)));
 

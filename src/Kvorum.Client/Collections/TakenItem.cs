@@ -45,7 +45,7 @@ public sealed class TakenItem<T> : HeldLock
     /// <summary>Whether the holder has disposed the item, or has tried to complete it.</summary>
     internal bool IsSettled => _isCompleting || _isReleased;
 
-    /// <summary>The next consumer of a held item writes the same key.</summary>
+    /// <summary>Compares the mod revision, because the next consumer of a held item writes the same key.</summary>
     private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
 
     private protected override bool HasLeftKey => _isReleased && !_own.IsMarked;

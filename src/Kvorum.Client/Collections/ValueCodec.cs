@@ -1,6 +1,6 @@
 namespace Kvorum.Client;
 
-/// <summary>Values of a list, set or queue to bytes and back; a value that cannot be read is named.</summary>
+/// <summary>Converts a collection's values to and from bytes, and names the key of an unreadable value.</summary>
 internal sealed class ValueCodec<T>
     where T : notnull
 {
@@ -25,9 +25,9 @@ internal sealed class ValueCodec<T>
             ? serializer.Json.WriteMember(member, isStored, _policy)
             : new MemberBytes(Encode(member!)); // Encode refuses null.
 
-    /// <param name="value">The value, in the key or below it.</param>
-    /// <param name="key">Where it stands.</param>
-    /// <param name="revision">What wrote it.</param>
+    /// <param name="value">The stored value or, for a set, the end of the key.</param>
+    /// <param name="key">The key that holds the value.</param>
+    /// <param name="revision">The revision that wrote the value.</param>
     /// <exception cref="KvorumUnreadableValueException">The serializer does not understand it.</exception>
     public T Decode(Bytes value, Bytes key, long revision)
     {

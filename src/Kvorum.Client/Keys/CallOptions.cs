@@ -11,7 +11,7 @@ public record CallOptions
     /// </summary>
     public TimeSpan? Timeout { get; init; }
 
-    /// <summary>Marks a scan's read, whose timeout excludes transfers. Is told whenever data arrives.</summary>
+    /// <summary>Is called whenever data arrives. It marks a scan's read, whose timeout excludes transfers.</summary>
     internal Action? OnData { get; init; }
 }
 

@@ -10,7 +10,7 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class ClientLeases(Caller caller)
 {
-    /// <summary>Further ones are left to expire.</summary>
+    /// <summary>The most leases that wait for revocation. Any more are left to expire.</summary>
     private const int WaitingMax = 10_000;
 
     private const int ClosingCallsMax = 64;
@@ -29,9 +29,7 @@ internal sealed class ClientLeases(Caller caller)
 
     private volatile bool _leavesLocks;
 
-    /// <summary>
-    /// An id of our own, so that a grant that is sent twice does not leave a lease behind that nobody knows.
-    /// </summary>
+    /// <summary>Chooses a random lease id on the client, so that a retried grant creates no second lease.</summary>
     public static long DrawId() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
@@ -56,7 +54,7 @@ internal sealed class ClientLeases(Caller caller)
         return id;
     }
 
-    /// <summary>Tries now for the client's timeout, and afterwards in the background.</summary>
+    /// <summary>Revokes a lease. After the client's timeout, retries continue in the background.</summary>
     public async Task RevokeAsync(long id)
     {
         lock (_lock)
@@ -85,13 +83,13 @@ internal sealed class ClientLeases(Caller caller)
             _waiting.Enqueue(id);
             if (_waiting.Count == 1)
             {
-                // Outside the trace of whichever caller gave up first.
+                // The unsafe variant keeps the revocations out of this caller's trace.
                 ThreadPool.UnsafeQueueUserWorkItem(first => _ = RevokeWaitingAsync(first), id, preferLocal: false);
             }
         }
     }
 
-    /// <summary>The client's disposal need not revoke it.</summary>
+    /// <summary>Removes a lease from those that the client's disposal revokes.</summary>
     public void Forget(long id)
     {
         lock (_lock)
@@ -138,7 +136,7 @@ internal sealed class ClientLeases(Caller caller)
     }
 
     /// <param name="beforeEnd">Null if the lease may outlive the client.</param>
-    /// <exception cref="ObjectDisposedException">It is too late for that.</exception>
+    /// <exception cref="ObjectDisposedException">The client is being disposed.</exception>
     private void Assign(long id, Func<Task>? beforeEnd)
     {
         lock (_lock)
@@ -192,7 +190,7 @@ internal sealed class ClientLeases(Caller caller)
         }
     }
 
-    /// <summary>If it fails, the lease does not exist or will be revoked.</summary>
+    /// <summary>Sends a grant. If it fails, the lease does not exist or will be revoked.</summary>
     private async Task<TimeSpan> SendGrantAsync(long id, long seconds, CallOptions? options)
     {
         var timeout = options?.Timeout;
@@ -208,7 +206,7 @@ internal sealed class ClientLeases(Caller caller)
             }
             catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
             {
-                exists = true; // Of 2^63 ids nobody else has drawn this one: our own grant was sent twice.
+                exists = true; // Random 63-bit ids do not collide, so this grant was sent twice.
             }
 
             if (method.IsHedged)
@@ -277,7 +275,7 @@ internal sealed class ClientLeases(Caller caller)
         }
         catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
         {
-            // It is gone, or nothing more can be done.
+            // The lease no longer exists, or a retry cannot succeed.
         }
 
         Forget(id);

@@ -12,10 +12,10 @@ public sealed class Lease : IAsyncDisposable
 {
     private const int RenewalsPerTtl = 3;
 
-    /// <summary>No timer waits longer: those of the framework end at 49 days.</summary>
+    /// <summary>The longest delay of a timer here, because .NET's timers allow at most 49 days.</summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromDays(1);
 
-    /// <summary>Between two tries to renew when one has failed.</summary>
+    /// <summary>The pause after a failed renewal.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How long a call waits for the holder's callbacks, which may themselves wait for that call.</summary>
@@ -103,7 +103,7 @@ public sealed class Lease : IAsyncDisposable
         _onReplaced.Unregister();
         _stop.Dispose();
 
-        // Whatever still works under it must hear that it is over before anybody else can take its place.
+        // The holder must be notified before the revocation admits another holder.
         await AnnounceReleaseAsync().ConfigureAwait(false);
         if (_isReleased || IsReplaced)
         {
@@ -216,7 +216,7 @@ public sealed class Lease : IAsyncDisposable
             var left = Left;
             if (stop.IsCancellationRequested || left <= TimeSpan.Zero)
             {
-                return; // The deadline tells of the loss.
+                return; // The deadline timer reports the loss.
             }
 
             pause = await RenewOnceAsync(left, stop).ConfigureAwait(false)

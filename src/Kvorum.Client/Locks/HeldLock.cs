@@ -11,7 +11,7 @@ namespace Kvorum.Client;
 /// </remarks>
 public class HeldLock : IAsyncDisposable
 {
-    /// <summary>Between two tries to learn whether the own key is there.</summary>
+    /// <summary>The pause after a failed check of the holder's key.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly KvorumClient _client;
@@ -20,7 +20,7 @@ public class HeldLock : IAsyncDisposable
     private readonly Task _watching;
     private int _isDisposed;
 
-    /// <param name="isWatched">Hear also when somebody deletes the key.</param>
+    /// <param name="isWatched">Whether to watch the key, so that its deletion counts as a loss.</param>
     internal HeldLock(KvorumClient client, LockPlace place, bool isWatched = true)
     {
         _client = client;
@@ -72,8 +72,8 @@ public class HeldLock : IAsyncDisposable
         var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
-            // No steps: an answer too large for the cluster to keep it for the second time it was asked for. Had the
-            // lock been lost, the answer would have been short.
+            // A retry has no steps if the response was too large for the cluster to cache. The lock was held in that
+            // case, because the response for a lost lock is small.
             return result;
         }
 
@@ -131,7 +131,7 @@ public class HeldLock : IAsyncDisposable
     private KvorumLockLostException LostException() => new(
         string.Create(CultureInfo.InvariantCulture, $"Lock {Key} with token {Token} was lost; nothing was changed."));
 
-    /// <summary>The lease tells when it ends; this tells when somebody deletes the key under it.</summary>
+    /// <summary>Reports a loss if the key is deleted while its lease still exists.</summary>
     private async Task WatchAsync(long seenRevision, CancellationToken stop)
     {
         BackgroundCalls.Begin();
@@ -158,7 +158,7 @@ public class HeldLock : IAsyncDisposable
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
             {
-                return; // Given back, or the client was closed; then the lease is not renewed either.
+                return; // The lock was released or the client disposed, so renewals have stopped too.
             }
         }
     }

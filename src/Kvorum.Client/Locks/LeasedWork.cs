@@ -1,12 +1,13 @@
 namespace Kvorum.Client;
 
-/// <summary>Work that needs a lease, and begins anew with another one when the lease ends under it.</summary>
+/// <summary>Runs work on a lease, and restarts it on a new lease if that one is lost.</summary>
 internal static class LeasedWork
 {
     /// <param name="work">
-    /// Its token fires when the caller gives up or the lease ends. What it gives owns the lease; null gives it back.
+    /// Its token fires when the caller cancels or the lease ends. Its result takes ownership of the lease; if the
+    /// result is null, the lease is revoked.
     /// </param>
-    /// <param name="limit">Until it is over, the work also begins anew after an outage. Null for none.</param>
+    /// <param name="limit">How long the work is restarted after outages; null for no limit.</param>
     /// <exception cref="KvorumUnavailableException">
     /// The cluster could not be reached in time. What the work did on its lease is undone, or will be when that ends.
     /// </exception>
@@ -44,7 +45,7 @@ internal static class LeasedWork
                 !cancel.IsCancellationRequested && !client.IsClosing && HasEnded(lease)
                 && e is OperationCanceledException or KvorumRefusedException)
             {
-                // This program was paused, or the cluster away, for longer than the lease lasts.
+                // The process was paused, or the cluster unavailable, for longer than the lease's TTL.
             }
             catch (OperationCanceledException e) when (e.Hides(cancel))
             {
@@ -64,7 +65,8 @@ internal static class LeasedWork
             {
                 if (done is null)
                 {
-                    // Its keys go, also one whose put is not known. If that takes longer, it goes on unattended.
+                    // Revoking deletes the lease's keys, including one whose put had an unknown outcome. After the
+                    // grace period, the revocation continues in the background.
                     var grace = isUnreachable && options.WaitsThroughOutages ? TimeSpan.Zero : options.WaitGrace;
                     await lease.DisposeAsync().AsTask().WaitAsync(grace, options.Time, limit?.GivenUp ?? default)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -73,7 +75,9 @@ internal static class LeasedWork
         }
     }
 
-    /// <param name="former">It may have outlived an outage, and the caller would wait behind its own key.</param>
+    /// <param name="former">
+    /// The previous lease. It is revoked first, or the caller could wait behind its own key.
+    /// </param>
     private static async Task<Lease> GrantAsync(
         KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
     {
@@ -95,7 +99,7 @@ internal static class LeasedWork
             new() { EndsWithClient = true, Timeout = limit?.RequestTimeout, IsHedged = limit is { IsShort: true } };
     }
 
-    /// <summary>Whatever may have arrived is on a lease that nobody renews.</summary>
+    /// <summary>Makes an unknown outcome safe to retry: any key that was written expires with its lease.</summary>
     private static KvorumUnavailableException Unavailable(KvorumOutcomeUnknownException e) =>
         new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e)
         {

@@ -6,7 +6,10 @@ internal sealed class WaitLimit : IDisposable
     /// <summary>The longest delay of the framework's timers.</summary>
     private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(uint.MaxValue - 1);
 
-    /// <summary><see cref="Failover"/> gives the first endpoint half.</summary>
+    /// <summary>
+    /// Twice the time of one attempt on a distant cluster, because <see cref="Failover"/> gives the first of several
+    /// endpoints at most half of the timeout.
+    /// </summary>
     private static readonly TimeSpan RequestTimeoutMin = 2 * Failover.DistantAttempt;
 
     private readonly TimeSpan _wait;
@@ -26,7 +29,7 @@ internal sealed class WaitLimit : IDisposable
         _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, first), options.Time);
     }
 
-    /// <summary>The wait is over: no more retries, and one last look.</summary>
+    /// <summary>Fires when the wait is over. The caller stops retrying, and checks the lock once more.</summary>
     public CancellationToken Over => _over.Token;
 
     /// <summary>
@@ -53,10 +56,14 @@ internal sealed class WaitLimit : IDisposable
         }
     }
 
-    /// <summary>The next request gets its grace, so that a short wait acquires a free lock over a slow link.</summary>
+    /// <summary>
+    /// Gives the next request a grace period, so that a short wait acquires a free lock over a slow link.
+    /// </summary>
     public void OnResponse() => _givenUp.CancelAfter(DelayOf(TimeSpan.Zero, _options.WaitGrace));
 
-    /// <summary>The lock is held, so there is a result without the last look.</summary>
+    /// <summary>
+    /// Shortens the grace period once another holder is known, because the final check is then optional.
+    /// </summary>
     public void OnHeld() => _givenUp.CancelAfter(DelayOf(_options.WaitGrace / 4, _options.WaitGrace / 4));
 
     public void Dispose()

@@ -32,13 +32,13 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
 
     private IEnumerable<string> Known => OptionsUnder(root).Concat(ForeignOptions.Etcdctl);
 
-    /// <summary>Omits a joined value, which may be a password.</summary>
+    /// <summary>Returns an option's name without its joined value, which may be a password.</summary>
     public static string NameOf(string word) => word.Split('=', ':')[0];
 
     /// <summary>Whether an accepted word deserves a warning. PEM and YAML text begin with more dashes.</summary>
     public static bool IsDoubtful(string word) => word is ['-', '-', not '-', ..];
 
-    /// <param name="argument">As help names it.</param>
+    /// <param name="argument">The argument's name in the command's help.</param>
     public static WordPlace PlaceOf(string command, string? argument) => argument switch
     {
         "VALUE" or "ITEM" => WordPlace.Value,

@@ -61,7 +61,7 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Decides a wait that has timed out without the cluster, which does not respond.</summary>
+    /// <summary>Ends a timed-out wait locally, because the cluster does not respond.</summary>
     public void GiveUp(Ticket ticket)
     {
         lock (_gate)
@@ -128,7 +128,7 @@ internal sealed partial class LockSession
         await work().ConfigureAwait(false);
     }
 
-    /// <returns>False if the watch ended without seeing one.</returns>
+    /// <returns>False if the watch ended without seeing a delete.</returns>
     private async Task<bool> WaitForDeleteAsync(KeyRange range, long fromRevision, CancellationToken stop)
     {
         try

@@ -72,7 +72,7 @@ internal sealed partial class KvorumMembershipTable
             var stored = await ReadStoredAsync(cancel).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
-                continue; // It may come from either cluster.
+                continue; // The table may be from before or after the restore.
             }
 
             if (Remember(stored, replaced) is not { } known)

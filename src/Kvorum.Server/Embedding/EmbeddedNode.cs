@@ -11,12 +11,10 @@ using Microsoft.Extensions.Options;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The node in a program. It is there before the program's own services and its web server start, and leaves after
-/// them: so they may use it at any time. A call of its client starts it even earlier.
+/// An application's embedded node. It starts before the application's services and web server and stops after them, so
+/// they can use it at any time. A call of its client starts it even earlier.
 /// </summary>
-/// <remarks>
-/// It never ends the program: when it stops by itself it says so, in its log, its health and each call.
-/// </remarks>
+/// <remarks>It never exits the process. If it fails, its log, its health check and each call report that.</remarks>
 internal sealed class EmbeddedNode : IAsyncDisposable
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
@@ -41,7 +39,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     private DirectoryInfo? _temporary;
 
     /// <param name="key">The name given to AddKvorum; empty for none.</param>
-    /// <param name="services">Those of the program: clock, loggers and options are taken from there.</param>
+    /// <param name="services">The application's services, which supply the clock, loggers and options.</param>
     public EmbeddedNode(string key, IServiceProvider services, bool isUnderTest)
     {
         _key = key;
@@ -238,7 +236,9 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         return await server.InProcess.ConnectAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>A node that ended by itself lets go of its ports and its directory; the program goes on.</summary>
+    /// <summary>
+    /// Releases the ports and the directory of a node that stopped by itself, while the application continues.
+    /// </summary>
     private async Task WatchAsync(KvorumServer server, string name)
     {
         await Task.WhenAny(server.Stopped, server.Removed).ConfigureAwait(false);
@@ -254,7 +254,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         }
         else
         {
-            return; // As it was asked to.
+            return; // The stop was requested.
         }
 
         _logger.EmbeddedNodeEnded(name, reason);

@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 internal sealed class JobRunner(ILogger logger, TimeProvider time)
 #pragma warning restore CA1001
 {
-    /// <summary>So many failures in a row are persistent.</summary>
+    /// <summary>The number of consecutive failures from which a failure counts as persistent.</summary>
     public const int FailuresMax = 10;
 
     /// <summary>A job that ran this long before it failed again had recovered.</summary>
@@ -88,7 +88,7 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>The application's logger may be what fails, and then nobody can be told.</summary>
+    /// <summary>Ignores an exception from a report, because the application's logger may itself be failing.</summary>
     private static void IgnoreFailure(Action report)
     {
         try

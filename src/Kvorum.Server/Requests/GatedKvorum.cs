@@ -12,7 +12,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     public long Revision => Running.Revision;
 
-    /// <summary>For calls that take no timeout of their own.</summary>
+    /// <summary>The timeout of calls that have no parameter for one.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
     /// <summary>Logs the JSON values that would be read back changed; null outside an embedded node.</summary>
