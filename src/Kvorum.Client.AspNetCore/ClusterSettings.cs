@@ -141,7 +141,8 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             {
                 if (e is KvorumRefusedException && e.Message != refusal)
                 {
-                    _logger.SettingsAway(_prefix, refusal = e.Message); // Waiting alone will not help.
+                    refusal = e.Message;
+                    _logger.SettingsAway(_prefix, refusal); // Waiting alone will not help.
                 }
 
                 await Task.Delay(RetryPause, _options.Time, _stop.Token).ConfigureAwait(false);

@@ -233,7 +233,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
     {
         var left = options.Limit ?? long.MaxValue;
-        var (replaced, mayStream) = (CancellationToken.None, true);
+        var replaced = CancellationToken.None;
+        var mayStream = true;
         options = options with { OnData = options.OnData ?? (static () => { }) };
         while (true)
         {
@@ -269,7 +270,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             await foreach (var chunk in RangeStream.ReadAsync(
                 _caller, request, options.Timeout ?? _options.Timeout, options.OnData, cancel).ConfigureAwait(false))
             {
-                (mayStream, chunk.More, chunk.Count) = (true, chunk.More || chunk.Header is null, 0);
+                mayStream = true;
+                chunk.More = chunk.More || chunk.Header is null;
+                chunk.Count = 0;
                 page = Messages.FromPb(chunk, page.Revision);
                 yield return page;
                 if (chunk is not { Header: null, Kvs.Count: 0 } && !Advance(page))

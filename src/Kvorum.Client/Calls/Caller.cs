@@ -179,7 +179,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
         CancellationToken closing, CancellationToken cancel)
         where TResponse : class, IMessage<TResponse>
     {
-        if (request.CalculateSize() is var size and > RequestBytesMax)
+        var size = request.CalculateSize();
+        if (size > RequestBytesMax)
         {
             throw new KvorumRefusedException(
                 nameof(GrpcStatusCode.InvalidArgument),
@@ -348,7 +349,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     /// <exception cref="KvorumOutcomeUnknownException">It ignores stamps, or refuses the caller.</exception>
     private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
     {
-        var (endpoint, invalid) = (call.Endpoints[step.Endpoint], new SessionStamp("0", 0));
+        var endpoint = call.Endpoints[step.Endpoint];
+        var invalid = new SessionStamp("0", 0);
         var probe = await Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
             endpoint.AskAsync(EtcdMethods.Txn, OpeningBody, invalid, token, left, _ => { }, call.Cancel), call.Cancel)
             .ConfigureAwait(false);
@@ -380,8 +382,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             throw call.GaveUp();
         }
 
-        FailoverStep step;
-        while ((step = call.Failover.Next(call.Clock.Used)).Action is FailoverAction.Pause)
+        var step = call.Failover.Next(call.Clock.Used);
+        while (step.Action is FailoverAction.Pause)
         {
             if (Array.TrueForAll(call.Endpoints, endpoint => endpoint.IsDiagnosed)
                 && options.GivesUpAfter?.Invoke(call.Clock.Age) is true)
@@ -390,6 +392,7 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
             }
 
             await Task.Delay(step.Limit, Time, call.Cancel).ConfigureAwait(false);
+            step = call.Failover.Next(call.Clock.Used);
         }
 
         return step.Action is FailoverAction.Ask ? step : throw call.GaveUp();
@@ -414,7 +417,8 @@ internal sealed class Caller(KvorumClientOptions options) : IDisposable
     private void Failed<TResponse>(Call call, int endpoint, Attempt<TResponse> attempt)
     {
         var (outcome, _, _, problem, causes) = attempt;
-        var (level, reason) = (call.Endpoints[endpoint].Outage.Failed(call.NeedsQuorum), problem.TrimEnd('.'));
+        var level = call.Endpoints[endpoint].Outage.Failed(call.NeedsQuorum);
+        var reason = problem.TrimEnd('.');
         Logger.AttemptFailed(level, call.Endpoints[endpoint].Name, call.Name, reason);
         Pool.Failed(call.Endpoints[endpoint]);
         var note = options.Endpoints.Where(url => EndpointUrl.Plain(url) == call.Endpoints[endpoint].Url)

@@ -150,8 +150,10 @@ internal sealed class DictionaryCopy<TValue>
     public async Task<bool> ReachAsync(long revision, bool isTold, TimeSpan limit, CancellationToken cancel)
     {
         var reached = _waiters.For(revision);
-        var (began, failedReads) = (Time.GetTimestamp(), Volatile.Read(ref _failedReads));
-        var (connection, seenAt) = (_connection, began);
+        var began = Time.GetTimestamp();
+        var failedReads = Volatile.Read(ref _failedReads);
+        var connection = _connection;
+        var seenAt = began;
         var pause = isTold ? TellingPause : FirstAskPause;
         while (!reached.IsCompleted)
         {
@@ -165,7 +167,8 @@ internal sealed class DictionaryCopy<TValue>
 
             if (connection != _connection)
             {
-                (connection, seenAt) = (_connection, Time.GetTimestamp());
+                connection = _connection;
+                seenAt = Time.GetTimestamp();
             }
             else if (connection is { Watcher.IsConnected: true } && SilenceSince(seenAt) >= Patience)
             {
@@ -180,7 +183,8 @@ internal sealed class DictionaryCopy<TValue>
 
             await reached.WaitAsync(pause, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancel.ThrowIfCancellationRequested();
-            (isTold, pause) = (false, pause < AskPauseMax ? 2 * pause : AskPauseMax);
+            isTold = false;
+            pause = pause < AskPauseMax ? 2 * pause : AskPauseMax;
         }
 
         return reached.IsCompletedSuccessfully;
@@ -225,7 +229,8 @@ internal sealed class DictionaryCopy<TValue>
                 return;
             }
 
-            (_hasEnded, _end) = (true, reason);
+            _hasEnded = true;
+            _end = reason;
             foreach (var reader in _readers)
             {
                 reader.End(reason);
@@ -252,7 +257,8 @@ internal sealed class DictionaryCopy<TValue>
 
     private async Task ReadOnceAsync(CancellationToken cancel)
     {
-        var (revision, replaced) = (0L, _client.ClusterReplaced);
+        var revision = 0L;
+        var replaced = _client.ClusterReplaced;
         var update = new PictureUpdate<TValue>(DictionaryPicture<TValue>.Empty with { Replaced = replaced }, _codec);
         var all = _client.PagesAsync(_codec.Range, new ListOptions { SkipsCount = true, OnData = OnData }, cancel);
         await foreach (var page in all.ConfigureAwait(false))

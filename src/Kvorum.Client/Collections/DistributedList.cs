@@ -91,7 +91,8 @@ public sealed class DistributedList<T>
     public async IAsyncEnumerable<ListItem<T>> FollowAsync(
         ListPosition? after = null, [EnumeratorCancellation] CancellationToken cancel = default)
     {
-        var (last, replaced) = (after, CancellationToken.None);
+        var last = after;
+        var replaced = CancellationToken.None;
         while (true)
         {
             var (items, revision) = await _client
@@ -138,7 +139,9 @@ public sealed class DistributedList<T>
     private async Task<(IReadOnlyList<ListItem<T>> Items, long Revision)> ReadAsync(
         ListPosition? after, bool mayResume, CancellationToken cancel)
     {
-        var (rest, revision, replaced) = (_range, 0L, CancellationToken.None);
+        var rest = _range;
+        var revision = 0L;
+        var replaced = CancellationToken.None;
         var found = new List<ListItem<T>>();
         while (true)
         {
@@ -149,7 +152,8 @@ public sealed class DistributedList<T>
                 {
                     if (revision == 0)
                     {
-                        (revision, replaced) = (page.Revision, _client.ClusterReplaced);
+                        revision = page.Revision;
+                        replaced = _client.ClusterReplaced;
                     }
 
                     found.AddRange(page.Items.Where(IsWanted).Select(ToItem));

@@ -73,7 +73,8 @@ internal static class JsonMembers
     /// </summary>
     private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
     {
-        var (name, shown) = (DeclarationOf(type, property)?.Name, property.PropertyType);
+        var name = DeclarationOf(type, property)?.Name;
+        var shown = property.PropertyType;
         var isObject = !shown.IsValueType && shown != typeof(string) && shown != typeof(object);
         var setsNothing = type.CreateObject is not null && type.Properties.All(one => one.Set is null);
         return type.Type.IsAbstract || (isObject && !RuntimeFeature.IsDynamicCodeSupported)

@@ -63,7 +63,9 @@ internal sealed partial class JsonRecording
 
     private static void Guard(JsonTypeInfo type, JsonPropertyInfo field, JsonSerializerOptions given)
     {
-        var (options, own, none) = (type.Options, field.ShouldSerialize, JsonMembers.DefaultOf(field.PropertyType));
+        var options = type.Options;
+        var own = field.ShouldSerialize;
+        var none = JsonMembers.DefaultOf(field.PropertyType);
         var isIgnored = options.IgnoreReadOnlyFields && JsonMembers.IsReadOnly(field, given);
         var hasConverter = field.CustomConverter is not null
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
@@ -127,11 +129,15 @@ internal sealed partial class JsonRecording
     /// <summary>Serializes a field by itself, so that it can be left out without writing anything else again.</summary>
     private bool TryWrite(JsonPropertyInfo field, object value)
     {
-        var (depth, noteCount, isNested, isRepeated) = (_open.Count, Notes.Count, _fieldDepth++ > 0, _isRepeated);
+        var depth = _open.Count;
+        var noteCount = Notes.Count;
+        var isNested = _fieldDepth > 0;
+        _fieldDepth++;
+        var isRepeated = _isRepeated;
         try
         {
             var type = field.Options.GetTypeInfo(field.PropertyType);
-            _field = IsBackReference(value) ? default
+            _field = TryCountBackReference(value) ? default
                 : _backReferences > BackReferencesMax ? throw new JsonException("Too many fields lead back.")
                 : depth > Math.Max(field.Options.MaxDepth, 64) ? throw new JsonException("It is nested too deeply.")
                 : type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
@@ -180,7 +186,8 @@ internal sealed partial class JsonRecording
         var start = (int)writer.BytesCommitted + writer.BytesPending;
         try
         {
-            JsonSerializer.Serialize(_output = writer, value, type);
+            _output = writer;
+            JsonSerializer.Serialize(writer, value, type);
             return (buffer.WrittenSpan[start..].ToArray(), true, owner);
         }
         finally
@@ -216,7 +223,8 @@ internal sealed partial class JsonRecording
 
     private byte[] CutFields()
     {
-        var (plain, starts) = (new List<byte>(Whole.Length), new Queue<long>(_starts.Keys.Order()));
+        var plain = new List<byte>(Whole.Length);
+        var starts = new Queue<long>(_starts.Keys.Order());
         var json = new Utf8JsonReader(
             Whole, new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip });
         for (var start = 0; json.Read(); start = (int)json.BytesConsumed)
@@ -245,7 +253,16 @@ internal sealed partial class JsonRecording
 
     private bool IsOpen(object? value) => _open.Exists(open => ReferenceEquals(open.Value, value));
 
-    private bool IsBackReference(object value) => IsOpen(value) && ++_backReferences > 0;
+    private bool TryCountBackReference(object value)
+    {
+        if (!IsOpen(value))
+        {
+            return false;
+        }
+
+        _backReferences++;
+        return true;
+    }
 
     [SuppressMessage("Design", "CA1064", Justification = "The field that led here catches it.")]
     private sealed class CycleException(object? item) : Exception("It contains a cycle.")

@@ -52,7 +52,8 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <param name="isCopy">The value was read from JSON, so a computed property may lack its inputs.</param>
     public static JsonRecording Of<T>(T value, JsonTypeInfo<T> writer, bool isCopy)
     {
-        var (outer, recording) = (_current, new JsonRecording(isCopy) { _options = writer.Options });
+        var outer = _current;
+        var recording = new JsonRecording(isCopy) { _options = writer.Options };
         _current = recording;
         try
         {
@@ -82,7 +83,8 @@ internal sealed partial class JsonRecording(bool isCopy)
         foreach (var member in type.Properties.Where(member => member.Get is not null))
         {
             var isAdded = added.Contains(member);
-            var (get, risk) = (member.Get, JsonMembers.RiskOf(type, member, isAdded));
+            var get = member.Get;
+            var risk = JsonMembers.RiskOf(type, member, isAdded);
             if (isAdded && JsonMembers.IsMarked(type, member))
             {
                 // Since 0.4, the identity of a set's member has the name of such a field.
@@ -102,7 +104,8 @@ internal sealed partial class JsonRecording(bool isCopy)
         FieldInfo[] unwritten = [.. JsonMembers.DataFieldsOf(type.Type)
             .Where(field => type.Properties.Count is 0 || (field.IsPublic && !type.Options.IncludeFields))];
         var hasMarkedFields = added.Any(member => JsonMembers.IsMarked(type, member));
-        var (before, after) = (type.OnSerializing, type.OnSerialized);
+        var before = type.OnSerializing;
+        var after = type.OnSerialized;
         type.OnSerializing = value =>
         {
             _current?.Open(value, type.Type, unwritten);
@@ -118,13 +121,14 @@ internal sealed partial class JsonRecording(bool isCopy)
 
     private void Open(object value, Type declared, FieldInfo[] unwritten)
     {
-        if (_fieldDepth > 0 && IsBackReference(value))
+        if (_fieldDepth > 0 && TryCountBackReference(value))
         {
             throw new CycleException(ReferenceEquals(value, _memberValue) ? null : value);
         }
 
         // A run-time proxy, such as Entity Framework's, stands for its base type.
-        if (value.GetType() is var actual && actual != declared && !actual.Assembly.IsDynamic)
+        var actual = value.GetType();
+        if (actual != declared && !actual.Assembly.IsDynamic)
         {
             Note($"{actual.Name} comes back as {declared.Name}. Add [JsonDerivedType(typeof({actual.Name}), "
                 + $"\"NAME\")] to {declared.Name}.");

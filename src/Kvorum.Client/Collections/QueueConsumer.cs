@@ -126,7 +126,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     {
         while (true)
         {
-            var (unmovable, stuck) = (_unmovable.Read(), _stuck.Read());
+            var unmovable = _unmovable.Read();
+            var stuck = _stuck.Read();
             var front = await _reader.ReadAsync(
                 stuck.IsEmpty ? unmovable : stuck.Union(unmovable),
                 item => stuck.Contains(item.Key) || QueueKeys.AttemptOf(item) > AttemptsMax, cancel)
@@ -187,7 +188,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         KeyValue[] listed = [.. wanted];
         var reads = new Transaction().Then([.. listed.Select(item => Step.Get(item.Key))]);
         var read = await client.CommitAsync(reads, options: null, cancel).ConfigureAwait(false);
-        var (items, values) = (new List<KeyValue>(), new List<T>());
+        var items = new List<KeyValue>();
+        var values = new List<T>();
         foreach (var (step, seen) in read.Steps.Zip(listed))
         {
             if (step.Item is not { } item || item.ModRevision != seen.ModRevision)

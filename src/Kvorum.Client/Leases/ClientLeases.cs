@@ -35,7 +35,8 @@ internal sealed class ClientLeases(Caller caller)
 
     public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
-        var (id, asked) = (DrawId(), caller.Time.GetTimestamp());
+        var id = DrawId();
+        var asked = caller.Time.GetTimestamp();
         var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
         var lease = new Lease(caller, this, id, granted, asked);
         if (options is LeaseOptions { ProtectsWork: true })

@@ -157,7 +157,7 @@ public sealed class Lease : IAsyncDisposable
     /// <param name="askedAt">When the renewal was sent. One that was sent later may have been confirmed first.</param>
     internal void OnRenewed(long askedAt)
     {
-        for (long known; (known = Volatile.Read(ref _renewedAt)) < askedAt;)
+        for (var known = Volatile.Read(ref _renewedAt); known < askedAt; known = Volatile.Read(ref _renewedAt))
         {
             Interlocked.CompareExchange(ref _renewedAt, askedAt, known);
         }

@@ -21,7 +21,9 @@ internal sealed class WaitLimit : IDisposable
     /// <param name="wait">Zero for one attempt; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
     public WaitLimit(TimeSpan wait, KvorumClientOptions options)
     {
-        (_wait, _options, _beganAt) = (wait, options, options.Time.GetTimestamp());
+        _wait = wait;
+        _options = options;
+        _beganAt = options.Time.GetTimestamp();
         _over = new CancellationTokenSource(wait, options.Time);
 
         // The first request may have to connect and log in, also on a client whose idle connection was closed.

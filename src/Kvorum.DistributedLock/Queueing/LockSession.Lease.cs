@@ -34,7 +34,8 @@ internal sealed partial class LockSession
                     return (_lease, _fence);
                 }
 
-                (lease, key) = (_lease, $"{KeyPrefix}session/{_owner}");
+                lease = _lease;
+                key = $"{KeyPrefix}session/{_owner}";
             }
 
             lease ??= await GrantAsync().ConfigureAwait(false);
@@ -132,7 +133,9 @@ internal sealed partial class LockSession
     private void Drop(Lease lease)
     {
         _idle?.Dispose();
-        (_lease, _fence, _idle) = (null, null, null);
+        _lease = null;
+        _fence = null;
+        _idle = null;
         Detach(() => lease.DisposeAsync().AsTask());
     }
 }
