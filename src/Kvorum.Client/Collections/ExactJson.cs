@@ -135,7 +135,8 @@ internal sealed class ExactJson<T>
             if (loss is null && policy is { IsEnabled: true })
             {
                 var changed = JsonContracts.Try(() => ChangedMembers.Find(value, last ?? RecordCopy(), RecordCopy));
-                loss = policy.Apply(typeof(T), changed ?? []);
+                var refused = policy.Apply(typeof(T), changed ?? []);
+                loss = refused is null ? null : $"{refused} {JsonCheck.Changed}";
             }
 
             return loss is null ? null : failure ?? loss;

@@ -12,12 +12,12 @@ internal sealed class ChangedValuePolicy(ILogger logger, bool refuses)
     /// <summary>False if the result of a comparison would not be used.</summary>
     public bool IsEnabled => refuses || logger.IsEnabled(LogLevel.Warning);
 
-    /// <returns>The reason to refuse the value; null to store it.</returns>
+    /// <returns>The path of a member for which the value is refused; null to store it.</returns>
     public string? Apply(Type type, string[] changedPaths)
     {
         if (refuses)
         {
-            return changedPaths is [var first, ..] ? $"{first} {JsonCheck.Changed}" : null;
+            return changedPaths.FirstOrDefault();
         }
 
         foreach (var path in changedPaths)
