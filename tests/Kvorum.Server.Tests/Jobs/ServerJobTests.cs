@@ -44,6 +44,7 @@ public sealed class ServerJobTests
             await Wait.UntilAsync($"{job} to run again", Wait.Usual, () => _attempts[job] > 1);
         }
 
+        await cluster.Logs.WaitForAsync("Error The self-check failed unexpectedly");
         Assert.False(server.Stopped.IsCompleted);
     }
 
