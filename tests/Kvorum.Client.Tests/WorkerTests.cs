@@ -27,13 +27,13 @@ public sealed class WorkerTests(ClusterFixture nodes) : IDisposable
         await new DistributedQueue<string>(nodes.Client, _name).EnqueueAsync("unreadable");
         await Queue.EnqueueAsync([1, 2, 3, 4, 5]);
 
-        var working = Start(Queue, (item, _) => (item.Value, item.Attempt) switch
+        var working = Start(Queue, (item, cancel) => (item.Value, item.Attempt) switch
         {
             (1, 1) => throw new InvalidOperationException(),
             (2, 1) => throw new OperationCanceledException(),
-            (3, 1) => nodes.Client.RevokeLeaseAsync(item.LeaseId),
-            (4, 1) => Task.WhenAny(item.CompleteAsync([Step.Put($"{_name}-result", "no such lease", 1)])),
-            (4, _) => item.CompleteAsync([Step.Put($"{_name}-result", "done")]),
+            (3, 1) => nodes.Client.RevokeLeaseAsync(item.LeaseId, cancel),
+            (4, 1) => Task.WhenAny(item.CompleteAsync([Step.Put($"{_name}-result", "no such lease", 1)], cancel)),
+            (4, _) => item.CompleteAsync([Step.Put($"{_name}-result", "done")], cancel),
             _ => Task.CompletedTask,
         });
 
