@@ -32,6 +32,7 @@ var scenarios = new Dictionary<string, Func<Arguments, Task<int>>>
     ["queue"] = QueueScenario.RunAsync,
     ["quota-rates"] = QuotaRatesScenario.RunAsync,
     ["steady-use"] = SteadyUseScenario.RunAsync,
+    ["summary"] = SummaryScenario.RunAsync,
     ["tenant-flood"] = TenantFlood.RunAsync,
     ["tenants"] = TenantsScenario.RunAsync,
     ["thin-links"] = ThinLinksScenario.RunAsync,

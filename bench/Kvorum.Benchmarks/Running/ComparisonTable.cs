@@ -27,6 +27,22 @@ internal sealed class ComparisonTable
             + string.Join('\n', rows);
     }
 
+    /// <summary>Formats figures of etcd and one other store as medians, each with its range, and their ratio.</summary>
+    public string ToStringWithSpread()
+    {
+        var rows = _figures.GroupBy(figure => figure.Row).Select(row =>
+        {
+            var values = row.ToLookup(figure => figure.Column.Store == Programs.Etcd, figure => figure.Value);
+            var etcd = values[true].ToArray();
+            var kvorum = values[false].ToArray();
+            return $"| {row.Key} | {Spread(etcd)} | {Spread(kvorum)} | {Format(kvorum.Median() / etcd.Median())} |";
+        });
+        return $"| | etcd | Kvorum | Ratio |\n|---|--:|--:|--:|\n{string.Join('\n', rows)}";
+    }
+
+    private static string Spread(double[] values) =>
+        $"{Format(values.Median())} ({Format(values.Min())}–{Format(values.Max())})";
+
     private static string TitleOf((string Size, string Store) column, bool isFirst) =>
         (isFirst && column.Size != "" ? $"{column.Size}: " : "")
         + column.Store switch { "rocksdb" => "RocksDB", "memory" => "Memory engine", var name => name };

@@ -2,13 +2,11 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Benchmarks;
 
-/// <summary>The benchmarks page, whose tables stand between markers.</summary>
-internal sealed class ResultsPage
+/// <summary>A page whose tables stand between markers; by default the manual's benchmarks.</summary>
+internal sealed class ResultsPage(string path = "docs/benchmarks.md")
 {
-    private const string DefaultPath = "docs/benchmarks.md";
-
-    private readonly string _path = File.Exists(DefaultPath) ? DefaultPath : throw new UsageException(
-        $"Expected {DefaultPath} with the markers of the table: run this in the repository's root.");
+    private readonly string _path = File.Exists(path) ? path : throw new UsageException(
+        $"Expected {path} with the markers of the table: run this in the repository's root.");
 
     public static string Machine => $"The machine has {Environment.ProcessorCount} cores "
         + $"({Regex.Match(File.ReadAllText("/proc/cpuinfo"), @"model name\s*: (.*)").Groups[1].Value}).";

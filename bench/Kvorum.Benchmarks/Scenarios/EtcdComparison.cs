@@ -43,7 +43,13 @@ internal static class EtcdComparison
 
         if (page is not null)
         {
-            results.ForEach(result => page.Replace(result.Name, result.Text));
+            var catalogue = new ResultsPage("bench/README.md");
+            foreach (var (name, text) in results)
+            {
+                var target = name == "used-store" ? catalogue : page;
+                target.Replace(name, text);
+            }
+
             await File.WriteAllTextAsync(ChartPath, $"{chart}");
         }
 
@@ -51,7 +57,7 @@ internal static class EtcdComparison
     }
 
     /// <summary>Also fails at once if a program is missing.</summary>
-    private static string Conditions(int rounds)
+    public static string Conditions(int rounds)
     {
         Programs.Run("etcdctl", "version");
         var etcd = Regex.Match(Programs.Run(Programs.Etcd, "--version"), @"Version: (\S+)").Groups[1].Value;

@@ -20,10 +20,7 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
 
     public async Task RunAsync()
     {
-        await StartAsync("start");
-        await StepAsync("fill", cancel => WriteAsync(keys, PutOf, cancel));
-        var filled = await _caller.RevisionAsync();
-        await StepAsync("overwrite", cancel => WriteAsync(keys, PutOf, cancel));
+        var filled = await FillAndOverwriteAsync();
         await StepAsync("compare-and-put-5000", cancel => RepeatAsync(32, 5_000, CompareAndPutAsync, cancel));
         var resumed = await _caller.RevisionAsync() + 1;
         await WriteAsync(BatchKeys, PutOf, CancellationToken.None);
@@ -37,6 +34,14 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
         await StepAsync("compact", CompactAsync);
         await UseLocksAsync();
         await DeleteAsync();
+    }
+
+    /// <summary>Runs only the two steps in which RocksDB is furthest behind etcd, and those that they need.</summary>
+    public async Task RunReplayAndRevocationAsync()
+    {
+        var filled = await FillAndOverwriteAsync();
+        await ReplayAsync(filled);
+        await RevokeAsync();
     }
 
     public void Dispose()
@@ -66,9 +71,29 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
 
     private string ScatteredKey(int i) => KeyOf((int)(i * 7_919L % keys));
 
+    /// <returns>The revision after the fill.</returns>
+    private async Task<long> FillAndOverwriteAsync()
+    {
+        await StartAsync("start");
+        await StepAsync("fill", cancel => WriteAsync(keys, PutOf, cancel));
+        var filled = await _caller.RevisionAsync();
+        await StepAsync("overwrite", cancel => WriteAsync(keys, PutOf, cancel));
+        return filled;
+    }
+
+    private Task ReplayAsync(long revision) =>
+        StepAsync("replay-history", cancel => _caller.WatchAsync(Prefix(All), revision + 1, keys, cancel));
+
+    private async Task RevokeAsync()
+    {
+        var lease = await _caller.GrantAsync(seconds: 3_600);
+        await WriteAsync(keys / 5, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
+        await StepAsync("revoke-a-fifth", _ => _caller.RevokeAsync(lease));
+    }
+
     private async Task ReadHistoryAsync(long revision)
     {
-        await StepAsync("replay-history", cancel => _caller.WatchAsync(Prefix(All), revision + 1, keys, cancel));
+        await ReplayAsync(revision);
         await StepAsync("old-reads-5000", cancel => RepeatAsync(
             Callers, 5_000, i => _caller.RangeAsync(new(Key(ScatteredKey(i))) { Revision = revision }), cancel));
         await StepAsync("old-list-of-a-tenth", async cancel =>
@@ -104,9 +129,7 @@ internal sealed class StoreLife(StoreNode node, string flags, int keys, Action<S
 
     private async Task DeleteAsync()
     {
-        var lease = await _caller.GrantAsync(seconds: 3_600);
-        await WriteAsync(keys / 5, i => Put($"/leased{KeyOf(i)}", "x", lease), CancellationToken.None);
-        await StepAsync("revoke-a-fifth", _ => _caller.RevokeAsync(lease));
+        await RevokeAsync();
         await StepAsync("delete-half", async _ => Expect(keys / 2, await _caller.DeleteAsync(KindOf(0), KindOf(5))));
         await StepAsync(
             "first-key-20", cancel => RepeatAsync(Callers, 20, _ => _caller.RangeAsync(Prefix(All, limit: 1)), cancel));
