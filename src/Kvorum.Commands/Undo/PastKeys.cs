@@ -17,7 +17,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
 
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(5);
 
-    /// <summary>Null for the cluster's own history.</summary>
+    /// <summary>The archive's timeline that the keys come from; null for the cluster's own history.</summary>
     public string? Timeline { get; init; }
 
     /// <returns>The keys or, if no node knows the revision at that time, the nearest dated revision, if any.</returns>
@@ -66,7 +66,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     private static RevisionTime? Parse(RestResponse? response) =>
         response is { IsSuccess: true } ? NodeResponse.Read<RevisionTime>(response.Body) : null;
 
-    /// <summary>A member that did not restart or lag then may know the time exactly.</summary>
+    /// <summary>Asks all members for an exact revision, which one that did not restart or lag may know.</summary>
     private static async Task<RevisionTime?> AskOthersAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)
     {
@@ -81,7 +81,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
 
     private static Period ChooseOwn(ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, Moment moment)
     {
-        // A cluster that is restarted on empty disks has the same id, but its revisions mean other changes.
+        // A cluster that is restarted on empty disks has the same id, but reuses revisions for other changes.
         var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);
         var surveys = all.ToLookup(survey => archive.TimelineName is not null || (current is not null
             && HasOwnId(survey) && (moment.Time < current.Timeline.Created || !current.IsRestartAfter(survey))));
