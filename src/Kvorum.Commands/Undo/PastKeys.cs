@@ -14,6 +14,7 @@ namespace Kvorum.Commands.Undo;
 internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyValue> Items)
 {
     private const int PageBytes = 4 << 20;
+    private const int ItemOverheadBytes = 128;
 
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(5);
 
@@ -134,7 +135,8 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
             Items.Add(new(
                 row.Key.ToArray(), row.Value.ToArray(), header.CreateRevision, header.Mod.Main, header.Version,
                 header.Lease));
-            return (_bytes += row.Key.Length + row.Value.Length + 128) < PageBytes;
+            _bytes += row.Key.Length + row.Value.Length + ItemOverheadBytes;
+            return _bytes < PageBytes;
         }
     }
 }
