@@ -17,6 +17,7 @@ COPY --from=build /program/ /
 
 FROM ${SDK_IMAGE} AS empty
 RUN mkdir /data /links && ln -s kvorum /links/etcd
+RUN mkdir /etcdctl-link && ln -s ../../bin/etcdctl /etcdctl-link/etcdctl
 
 FROM ${BASE_IMAGE} AS node
 COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
@@ -44,6 +45,18 @@ USER 0
 RUN command -v nft > /dev/null \
     || { apt-get update && apt-get install -y --no-install-recommends nftables && rm -rf /var/lib/apt/lists/*; }
 USER 1654:1654
+
+# A stand-in for etcd's image: it has etcdctl, runs as root, and has no entrypoint, volume or health check.
+FROM ${BASE_IMAGE} AS etcd
+USER 0:0
+RUN test -x /usr/bin/etcdctl \
+    || { apt-get update && apt-get install -y --no-install-recommends etcd-client && rm -rf /var/lib/apt/lists/*; }
+COPY --from=program /kvorum /librocksdb.so /usr/local/bin/
+COPY --from=program /THIRD-PARTY-NOTICES.txt /usr/share/doc/kvorum/
+COPY --from=empty /links/ /etcdctl-link/ /usr/local/bin/
+WORKDIR /var/lib/etcd
+EXPOSE 2379 2380
+CMD ["/usr/local/bin/etcd"]
 
 # The default target.
 FROM node

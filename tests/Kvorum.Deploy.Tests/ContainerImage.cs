@@ -23,7 +23,7 @@ public sealed class ContainerImage : IDisposable
     {
         foreach (var (program, package) in new[]
         {
-            ("podman", "podman"), ("runc", "runc"), ("nft", "nftables"),
+            ("podman", "podman"), ("runc", "runc"), ("nft", "nftables"), ("etcdctl", "etcd-client"),
         })
         {
             Tool.Require(program, $"Debian package {package}");

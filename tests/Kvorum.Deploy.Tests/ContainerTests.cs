@@ -65,6 +65,24 @@ public sealed class ContainerTests(ContainerImage image) : IClassFixture<Contain
 
     [Fact]
     [Trait("Campaign", "sample")]
+    public async Task A_compose_file_for_etcd_works_on_the_target_etcd()
+    {
+        const string Compose = "docker-compose --file tests/Kvorum.Deploy.Tests/etcd-compose.yml";
+        using var sandbox = await image.StartForComposeAsync();
+        string[] lines =
+        [
+            "mkdir --mode 755 /run/etcd-data",
+            $"{Compose} up --detach",
+            "podman wait for-etcd-application-1  # 0",
+            "podman exec for-etcd-etcd-1 kvorum get colour  # red",
+            "stat --format %u /run/etcd-data/member.json  # 0",
+            $"{Compose} down",
+        ];
+        await GuidePage.RunAsync(sandbox, lines, line => line);
+    }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
     public async Task The_guide_is_right_about_a_cluster_that_breaks_in_two()
     {
         using var sandbox = await image.StartForComposeAsync();

@@ -4,7 +4,7 @@
 # With KVORUM_TEST_NATIVE, the directory of a published program, the image gets that one and nothing is compiled.
 #
 # The images to start from are made here. That for building is empty: programs, libraries and packages are this machine's,
-# mounted while it builds. That for running has what the program and the packet filter load, copied from this machine.
+# mounted while it builds. That for running has what the program, nft and etcdctl load, copied from this machine.
 
 set -euo pipefail
 
@@ -64,6 +64,7 @@ make_base_image() {
   chmod 1777 "$root/tmp"
   cp "$(command -v dash)" "$root/bin/sh"
   install -D "$(command -v nft)" "$root/usr/sbin/nft"
+  install -D "$(command -v etcdctl)" "$root/usr/bin/etcdctl"
   local libraries=()
   for library in libstdc++.so.6 libgcc_s.so.1 libssl.so.3 libdl.so.2 librt.so.1 libpthread.so.0 libresolv.so.2; do
     file=$(ldconfig -p | awk -v name="$library" '$1 == name && !found++ { print $NF }')
@@ -101,6 +102,7 @@ build() {
 make_sdk_image
 make_base_image
 build node kvorum
+build etcd kvorum-etcd
 container=$(podman create --network none kvorum)
 podman cp "$container:/usr/local/bin/kvorum" "$folder/kvorum"
 podman cp "$container:/usr/local/bin/librocksdb.so" "$folder/librocksdb.so"
