@@ -95,6 +95,44 @@ public sealed class SlowApplyTests : ITransport, IDisposable
     }
 
     [Theory]
+    [InlineData(true, "key", 1)]
+    [InlineData(true, "transaction on a key", 1)]
+    [InlineData(false, "range", 1)]
+    [InlineData(true, "range", 2)]
+    [InlineData(true, "transaction on a range", 2)]
+    [InlineData(true, "lease", 2)]
+    public void A_batch_ends_early_only_between_a_renewal_and_a_large_delete(bool renews, string deleted, long batches)
+    {
+        var key = new DeleteRange("a"u8.ToArray(), default);
+        var range = key with { RangeEnd = "z"u8.ToArray() };
+        var before = _node.Metrics.Apply.Counts.ToArray().Sum();
+        Stall(seconds: 0);
+        _ = Propose(renews ? new LeaseRenew(1) : key);
+        _ = Propose(TestCluster.PutOf("between", "v"));
+        _ = Propose(deleted switch
+        {
+            "key" => key,
+            "range" => range,
+            "transaction on a key" => new Txn([], [new() { DeleteRange = key }], []),
+            "transaction on a range" => new Txn([], [new() { DeleteRange = range }], []),
+            _ => new LeaseRevoke(1),
+        });
+
+        Resume();
+
+        Assert.Equal(batches, _node.Metrics.Apply.Counts.ToArray().Sum() - before);
+    }
+
+    [Fact]
+    public void Only_changes_of_access_and_unknown_commands_hold_back_every_renewal()
+    {
+        const CommandKind Unknown = (CommandKind)200;
+        Assert.Equal(
+            [CommandKind.AuthChange, CommandKind.SetMigration, CommandKind.ImportAuth, Unknown],
+            Enum.GetValues<CommandKind>().Append(Unknown).Where(EarlyRenewals.AffectsAllLeases));
+    }
+
+    [Theory]
     [InlineData(0)]
     [InlineData(2)]
     public void A_renewal_behind_a_revocation_is_not_acknowledged(int secondsBetween)

@@ -302,12 +302,14 @@ internal sealed class Applier
     }
 
     /// <summary>Applies and publishes entries until their results, watch events or rows take much memory.</summary>
-    /// <returns>How many.</returns>
+    /// <remarks>Responses are sent when the batch ends, so a batch with a renewal ends before a slow command.</remarks>
+    /// <returns>The number of entries applied.</returns>
     private int ApplyBatch(ReadOnlySpan<LogEntry> span)
     {
         AppliedFile.BeforeApplying(span[^1].Index);
         var start = _time.GetTimestamp();
         var (resultBytes, entryBytes) = (0L, 0L);
+        var hasRenewal = false;
         List<(int Place, CommandStatus Status)>? replaced = null;
         for (var i = 0; i < span.Length; i++)
         {
@@ -321,7 +323,9 @@ internal sealed class Applier
             }
 
             entryBytes += span[i].Payload.Length;
-            if (resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull
+            hasRenewal |= EarlyRenewals.IsRenewal(span[i]);
+            var wouldDelayRenewal = hasRenewal && i + 1 < span.Length && EarlyRenewals.MayBeSlow(span[i + 1]);
+            if (wouldDelayRenewal || resultBytes > KvMachine.ResultBytesMin || _watches.IsBatchFull
                 || (entryBytes > ShortBatchBytes && IsShortOfMemory))
             {
                 span = span[..(i + 1)];

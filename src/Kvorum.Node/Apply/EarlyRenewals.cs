@@ -30,6 +30,25 @@ internal sealed class EarlyRenewals
     /// <summary>The last examined entry that may affect every lease; zero once it is applied.</summary>
     private LogIndex _barrier;
 
+    public static bool IsRenewal(in LogEntry entry) =>
+        entry.Kind is EntryKind.Command && (CommandKind)entry.Payload.Span[KindAt] is CommandKind.LeaseRenew;
+
+    /// <summary>Returns whether the time to apply an entry can grow with the number of stored keys.</summary>
+    public static bool MayBeSlow(in LogEntry entry) => entry.Kind is EntryKind.Command
+        && (CommandKind)entry.Payload.Span[KindAt] switch
+        {
+            CommandKind.Put or CommandKind.Append or CommandKind.LeaseGrant or CommandKind.LeaseRenew => false,
+            CommandKind.DeleteRange or CommandKind.Txn => WorkEstimate.IsNeeded(Decode(entry)),
+            _ => true,
+        };
+
+    /// <summary>Lists the harmless kinds, so that a new kind of command holds renewals back by default.</summary>
+    public static bool AffectsAllLeases(CommandKind kind) => kind is not (
+        CommandKind.Put or CommandKind.Append or CommandKind.DeleteRange or CommandKind.Txn or CommandKind.Compact
+        or CommandKind.LeaseGrant or CommandKind.LeaseRenew or CommandKind.LeaseRevoke or CommandKind.LeaseExpire
+        or CommandKind.LeaseCheckpoint or CommandKind.ExpireSessions or CommandKind.SetAlarm or CommandKind.SetQuota
+        or CommandKind.SetClusterVersion or CommandKind.TokenChange or CommandKind.ImportRows);
+
     /// <summary>Entries are about to be queued for the applier. Replica thread.</summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries)
     {
@@ -136,9 +155,6 @@ internal sealed class EarlyRenewals
                 true,
             var kind => AffectsAllLeases(kind),
         };
-
-    private static bool AffectsAllLeases(CommandKind kind) =>
-        kind is CommandKind.AuthChange or CommandKind.ImportAuth or CommandKind.SetMigration;
 
     private static Command Decode(in LogEntry entry) =>
         CommandCodec.TryDecode(entry.Payload, out var command) && command is not null
