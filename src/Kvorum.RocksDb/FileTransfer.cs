@@ -32,6 +32,11 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
             FileArchive.Write(_outgoing, format, sink);
         }
+        catch (IOException e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
+        {
+            // The usual advice is to restart, but the node continues and sends rows instead.
+            throw new IOException($"RocksDB cannot create a checkpoint: {text}.");
+        }
         finally
         {
             Remove(_outgoing);

@@ -398,6 +398,17 @@ public sealed class FileTransferTests : IDisposable
     }
 
     [Fact]
+    public void A_failed_checkpoint_does_not_advise_a_restart()
+    {
+        using var sender = With("new", Open(1));
+        File.WriteAllText(Path.Combine(PathOf(1), "outgoing"), "in the way");
+
+        var failure = Assert.Throws<IOException>(() => Send(sender));
+
+        Assert.StartsWith("RocksDB cannot create a checkpoint: ", failure.Message);
+    }
+
+    [Fact]
     public void After_a_crash_in_a_reception_the_engine_takes_no_files_until_it_has_loaded_rows()
     {
         using var sender = With("new", Open(1));
@@ -409,7 +420,8 @@ public sealed class FileTransferTests : IDisposable
 
         using var receiver = Open(2);
         Assert.Equal(0UL, ((IFileEngine)receiver.Engine).FileFormat);
-        Assert.Throws<EngineCorruptException>(() => Receive(receiver, files));
+        var refusal = Assert.Throws<EngineCorruptException>(() => Receive(receiver, files));
+        Assert.Contains("an earlier transfer was interrupted", refusal.Message);
 
         receiver.Machine.Restore(TestMachine.Source(sender.Snapshot()));
         Assert.Equal(((IFileEngine)sender.Engine).FileFormat, ((IFileEngine)receiver.Engine).FileFormat);

@@ -57,7 +57,8 @@ internal static class FileArchive
     {
         var buffer = new byte[BufferBytes];
         var found = ReadNumber(source);
-        Check(found == format && format != 0, $"their format is {found:x16}, and this engine's is {format:x16}");
+        Check(format != 0, "an earlier transfer was interrupted, or this engine cannot identify its RocksDB version");
+        Check(found == format, $"their format is {found:x16}, and this engine's is {format:x16}");
         var (kind, number) = (TableKind, 0UL);
         for (var tables = 0; kind == TableKind; tables++)
         {
