@@ -247,6 +247,8 @@ public sealed class ReplicaRecorderTests
         Assert.Equal("lease granted", Words(new LeaseGrant(1, 60)));
         var put = new TxnOperation { Put = new Put(Bytes("a"), Bytes("b")) };
         Assert.Equal("transaction of 3", Words(new Txn([], [put, put with { }, put with { }], [])));
+        Assert.Equal("session opened", Words(new Txn([], [], []) { Session = new SessionStamp(1, 1) }));
+        Assert.Equal("append to a", Words(new Txn([], [new() { Append = new Append(Bytes("a"), Bytes("b")) }], [])));
         Assert.Equal("conditional put a", Words(new Txn([new Compare(Bytes("a"), default, default)], [put], [])));
 
         Assert.Equal("new leader's first entry", Words(EntryKind.NoOp, default));

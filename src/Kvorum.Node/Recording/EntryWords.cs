@@ -71,6 +71,8 @@ internal static class EntryWords
         DeleteRange delete => OfDelete(delete.Key.Span, delete.RangeEnd.Span),
         Txn { Compares.Count: > 0, Then: [{ Put: { } put }], Else: [] or [{ Range: not null }] } =>
             $"conditional put {Key(put.Key.Span)}",
+        Txn { Compares: [], Then: [], Else: [], Session: not null } => "session opened",
+        Txn { Compares: [], Then: [{ Append: { } append }] } => OfCommand(append),
         Txn txn => Text($"transaction of {Math.Max(txn.Then.Count, txn.Else.Count)}"),
         Compact compact => Text($"compact history to {compact.Revision}"),
         ExpireSessions => "idle client sessions expired",
