@@ -63,7 +63,7 @@ internal sealed partial class KvTransaction
 
     /// <returns>Null if the transaction's work needs no measuring, or the cluster version has no such rule.</returns>
     public TxnWork? MeasureWork(Txn txn) => ClusterVersion >= Kv.ClusterVersion.ActualWork && LimitedUser is { } user
-        ? TxnWork.Of(txn, this, user, Quotas.State.FindWorkQuota(user))
+        ? TxnWork.Of(txn, this, user, Quotas.State.FindWorkQuota(user), ClusterVersion)
         : null;
 
     /// <returns>Null unless the transaction exceeds the work limit of cluster version 6.</returns>

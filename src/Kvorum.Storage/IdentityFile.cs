@@ -18,7 +18,7 @@ internal static class IdentityFile
 {
     public const int PeersMax = 1024;
     public const int BytesMax = HeaderBytes + PeersMax * PeerBytes;
-    public const int VersionMax = 7;
+    public const int VersionMax = 8;
 
     private const int HeaderBytes = 56;
     private const int PeerBytes = 24;

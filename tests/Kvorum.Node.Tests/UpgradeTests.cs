@@ -78,7 +78,7 @@ public sealed class UpgradeTests
         await cluster.StopAsync(2);
         cluster.Start(2);
         await TestCluster.UntilAsync("the new build", () => cluster[1].Status.Members
-            .All(member => member is { IsConnected: true, SupportedVersion: ClusterVersion.ActualWork }));
+            .All(member => member is { IsConnected: true, SupportedVersion: ClusterVersion.ExactWorkQuota }));
         await cluster[1].FinalizeUpgradeAsync(TestCluster.Patience, Cancel);
         foreach (var command in commands[1..])
         {

@@ -9,7 +9,7 @@ namespace Kvorum.Kv;
 /// deleting a key, and <see cref="RangeCounts"/>.
 /// </remarks>
 /// <param name="quota">Null for the default limit, which grows with the largest range.</param>
-internal sealed class TxnWork(KvState kv, string user, long? quota)
+internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterVersion)
 {
     /// <summary>The default limit allows the largest range so many times.</summary>
     private const int DefaultPasses = 8;
@@ -24,17 +24,23 @@ internal sealed class TxnWork(KvState kv, string user, long? quota)
     public QuotaExcess? Excess => _units > _limit ? new(QuotaResource.Work, user, _units, _limit) : null;
 
     /// <returns>Null if the transaction needs no measuring.</returns>
-    public static TxnWork? Of(Txn txn, KvState kv, string user, long? quota)
+    public static TxnWork? Of(Txn txn, KvState kv, string user, long? quota, int clusterVersion)
     {
         var isAlwaysAllowed = quota is null && txn.Compares.Count + txn.Then.Count + txn.Else.Count <= DefaultPasses
             && !txn.Any(static operation => operation.Txn is not null);
-        return isAlwaysAllowed || !TxnWorkVersion6.IsMeasured(txn) ? null : new TxnWork(kv, user, quota);
+        return isAlwaysAllowed || !TxnWorkVersion6.IsMeasured(txn)
+            ? null
+            : new TxnWork(kv, user, quota, clusterVersion);
     }
 
     /// <summary>Evaluates a comparison; false if that exceeds the limit.</summary>
     public bool Holds(Compare compare)
     {
-        var tally = Begin();
+        // The tally counts a single key, but Add does not, so it must not end that comparison. At version 7 it does,
+        // and a true comparison that exactly reaches the quota is false. Those logs must replay unchanged.
+        var tally = compare.RangeEnd.IsEmpty && clusterVersion >= ClusterVersion.ExactWorkQuota
+            ? new WorkTally(long.MaxValue)
+            : Begin();
         var holds = compare.Holds(kv, ref tally);
         Add(compare.RangeEnd, tally);
         return holds && Excess is null;

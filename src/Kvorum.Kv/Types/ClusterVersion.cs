@@ -27,6 +27,9 @@ public static class ClusterVersion
     /// <summary>The work limit counts only what a transaction examines, and its default is higher.</summary>
     public const int ActualWork = 7;
 
+    /// <summary>A comparison of one key is evaluated even if it exactly uses up the user's work quota.</summary>
+    public const int ExactWorkQuota = 8;
+
     /// <summary>The highest version that this build supports.</summary>
-    public static int Latest => ActualWork;
+    public static int Latest => ExactWorkQuota;
 }

@@ -19,6 +19,7 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         <= ClusterVersion.Initial => "0.1",
         <= ClusterVersion.Migration => "0.2",
         <= ClusterVersion.Quotas => "0.3",
+        <= ClusterVersion.ActualWork => "0.4",
         _ => null,
     };
 

@@ -36,7 +36,7 @@ public sealed class RequestLimitsTests
         await cluster.StartAsync(Options(2) with { RequestBytesMax = 1_000, TxnOperationsMax = 2 });
         var third = await cluster.StartAsync(Options(3));
         await cluster.GetUntilAsync(
-            1, "/v1/upgrade", body => body.Contains("\"clusterVersion\":7", StringComparison.Ordinal));
+            1, "/v1/upgrade", body => body.Contains("\"clusterVersion\":8", StringComparison.Ordinal));
         await third.StopAsync();
         using EtcdClient large = new(cluster.Url(1, "")), small = new(cluster.Url(2, ""));
         await cluster.GetUntilAsync(1, "/v1/kv/none", 404);

@@ -19,7 +19,7 @@ public sealed class UpgradeTests
         await CreateAtVersion1Async(options);
         await cluster.StartAsync(options);
         Assert.StartsWith(
-            """{"clusterVersion":1,"supportedVersion":7,"rollbackPossible":true""",
+            """{"clusterVersion":1,"supportedVersion":8,"rollbackPossible":true""",
             await cluster.GetUntilAsync(1, "/v1/upgrade", 200));
         Assert.Contains("\"rollbackRelease\":\"0.1\"", await cluster.GetUntilAsync(1, "/v1/upgrade", 200));
 
@@ -34,11 +34,11 @@ public sealed class UpgradeTests
         await cluster.StartAsync(cluster.Options(2) with { IsExistingCluster = true });
         await cluster.GetUntilAsync(1, "/v1/upgrade", body => body.Contains("\"Run ", StringComparison.Ordinal));
         Assert.StartsWith(
-            """{"clusterVersion":7,"supportedVersion":7,"rollbackPossible":false,"advice":null""",
+            """{"clusterVersion":8,"supportedVersion":8,"rollbackPossible":false,"advice":null""",
             await PostAsync(cluster, "/v1/upgrade/finalize", 200));
         await cluster.GetUntilAsync(2, "/metrics", body =>
-            body.Contains("\nkvorum_cluster_version 7\n", StringComparison.Ordinal)
-            && MemberNote.Load(options.DataPath)?.Format == 7);
+            body.Contains("\nkvorum_cluster_version 8\n", StringComparison.Ordinal)
+            && MemberNote.Load(options.DataPath)?.Format == 8);
     }
 
     /// <summary>Otherwise the status would name a release that cannot open the data.</summary>

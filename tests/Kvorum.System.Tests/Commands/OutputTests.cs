@@ -23,7 +23,7 @@ public sealed class OutputTests(CommandFixture kvorum)
     [Fact]
     public async Task Finalizing_a_new_cluster_succeeds_and_shows_its_version()
     {
-        Assert.Contains("Cluster version 7.", await kvorum.RunAsync(["upgrade", "finalize"]), StringComparison.Ordinal);
+        Assert.Contains("Cluster version 8.", await kvorum.RunAsync(["upgrade", "finalize"]), StringComparison.Ordinal);
         Assert.False((await kvorum.JsonAsync(["upgrade", "status"])).GetProperty("rollback_possible").GetBoolean());
     }
 

@@ -71,7 +71,10 @@ internal static class ForcedClusterMistakes
     ];
 
     /// <summary>Empty in a run without that release.</summary>
-    private static Mistake[] BesideRelease04 => !ReleasedBuild.Live.Contains("0.4") ? [] :
+    private static Mistake[] BesideRelease04 =>
+        ReleasedBuild.Live.Contains("0.4") ? [.. Release04Rows.Select(row => row with { UpgradedFrom = "0.4" })] : [];
+
+    private static Mistake[] Release04Rows =>
     [
         WhileOthersRun("force: the other members still run release 0.4", s => RunRelease04Async(s, s.N2, s.N3)),
 
