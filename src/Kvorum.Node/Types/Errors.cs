@@ -21,7 +21,13 @@ public sealed class OverloadedException(string what)
 {
     public override bool IsSafeToRetry => true;
 
+    public override string Message =>
+        Cause is null ? base.Message : $"Busy: {Cause}. Nothing was proposed; retry later.";
+
     internal LoadResource Resource { get; init; }
+
+    /// <summary>Explains a refusal whose resource is unavailable rather than full.</summary>
+    internal string? Cause { get; init; }
 }
 
 /// <summary>A quota refused the request; nothing was changed.</summary>

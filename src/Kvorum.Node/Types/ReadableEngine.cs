@@ -62,7 +62,11 @@ internal sealed class ReadableEngine(IEngine engine)
     {
         if (IsLoading)
         {
-            throw new OverloadedException("the memory (a snapshot is being loaded)") { Resource = LoadResource.State };
+            throw new OverloadedException("the store")
+            {
+                Resource = LoadResource.State,
+                Cause = "the node was installing a snapshot from the leader",
+            };
         }
     }
 

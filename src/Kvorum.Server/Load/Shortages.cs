@@ -30,6 +30,10 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
         Note(new Kind(resource, user, IsRefusal: false, Quota: null), quota: null);
     }
 
+    /// <summary>Counts a refusal under the quota or the cause that its exception names.</summary>
+    public void CountRefusal(LoadResource resource, string user, Exception? failure) => CountRefusal(
+        resource, user, (failure as QuotaExceededException)?.Excess, (failure as OverloadedException)?.Cause);
+
     /// <param name="cause">Replaces the resource's usual cause.</param>
     public void CountRefusal(LoadResource resource, string user, QuotaExcess? quota = null, string? cause = null)
     {

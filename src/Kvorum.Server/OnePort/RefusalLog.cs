@@ -26,6 +26,10 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
             "ConnectionBadRequest" when error?.Message.Split(':') is ["Invalid request header", ..] =>
                 "Invalid request header", // The rest quotes the header, which may hold credentials.
             "Http2StreamResetAbort" when Argument(state, 1) is "INTERNAL_ERROR" or "NO_ERROR" or "CANCEL" => null,
+
+            // A client's window update can follow its cancellation of the same stream.
+            "Http2StreamError" when error?.Message.Contains("(STREAM_CLOSED)", StringComparison.Ordinal) is true =>
+                null,
             "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "Http2StreamResetAbort"
                 or "HPackDecodingError" => error?.Message,
             "RequestBodyMinimumDataRateNotSatisfied" => "it sends its request body too slowly",

@@ -120,7 +120,7 @@ internal partial class ClientRequest
         };
         if (full is { } resource)
         {
-            _gate.Shortages.CountRefusal(resource, Tenant.Name, (failure as QuotaExceededException)?.Excess);
+            _gate.Shortages.CountRefusal(resource, Tenant.Name, failure);
         }
     }
 
