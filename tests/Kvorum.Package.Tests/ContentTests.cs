@@ -34,6 +34,8 @@ public sealed class ContentTests(PackageFeed feed)
 
         Assert.Equal("README.md", Assert.Single(Manifest(id, "readme")).Value);
         Assert.NotNull(package.GetEntry("README.md"));
+        Assert.NotNull(package.GetEntry("CHANGELOG.md"));
+        Assert.NotNull(package.GetEntry("docs/guide/client.md"));
         Assert.NotEmpty(assemblies);
         Assert.All(assemblies, assembly =>
         {
@@ -74,6 +76,12 @@ public sealed class ContentTests(PackageFeed feed)
         Assert.Empty(libraries); // Each comes from a known package.
         Assert.All(expected, part => Assert.Contains($"\n{part}\n", notices));
     }
+
+    [Fact]
+    [Trait("Campaign", "sample")]
+    public void The_public_api_of_every_library_in_a_package_is_tracked() => Assert.All(
+        PackageFeed.Ids.SelectMany(AssembliesOf),
+        assembly => Assert.True(File.Exists(Repository.At($"src/{assembly}/PublicAPI.Shipped.txt"))));
 
     [Fact]
     [Trait("Campaign", "sample")]

@@ -11,15 +11,19 @@ public sealed partial class MarkdownTests
     [GeneratedRegex(@"[^\w\- ]")]
     private static partial Regex NotInAnchor();
 
-    /// <summary>A package's README is read outside the repository, so it links to a local node's manual.</summary>
-    [GeneratedRegex(@"^http://localhost:2379/#/manual/(.+\.md)/(.*)$")]
-    private static partial Regex ServedPage();
+    [GeneratedRegex(@"(?<=`)docs/[^`]+\.md(?=`)")]
+    private static partial Regex ManualPage();
 
+    /// <summary>A package's README is read without the repository or a node, so a link would lead nowhere.</summary>
     [Fact]
-    public void Every_package_readme_links_to_the_manual() => Assert.All(
+    public void Every_package_readme_names_its_guide_and_has_no_link() => Assert.All(
         Repository.Files("README.md").Where(path => path.StartsWith("src/", StringComparison.Ordinal)),
-        path => Assert.Contains(
-            Link().Matches(Repository.Read(path)), link => ServedPage().IsMatch(link.Groups[1].Value)));
+        path =>
+        {
+            var text = Repository.Read(path);
+            Assert.True(File.Exists(Repository.At(ManualPage().Match(text).Value)), "It names no existing page.");
+            Assert.DoesNotMatch(Link(), text);
+        });
 
     [Fact]
     public void The_readme_repeats_rows_of_the_benchmarks_unchanged()
@@ -57,7 +61,6 @@ public sealed partial class MarkdownTests
         {
             var prose = string.Join('\n', ProseLines(Repository.Read(path)));
             findings.AddRange(Link().Matches(prose).Select(match => match.Groups[1].Value)
-                .Select(target => ServedPage().Replace(target, "../../$1#$2").TrimEnd('#'))
                 .Where(target => !target.Contains("://", StringComparison.Ordinal)
                     && !target.StartsWith("mailto:", StringComparison.Ordinal))
                 .Select(target => Broken(path, target)).OfType<string>());
