@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Makes a release: a native archive and a Debian package for this machine's architecture, archives for other platforms,
-# all NuGet packages, the manual as a site, and SHA256SUMS.
+# a bill of materials for each archive, all NuGet packages, the Helm chart, the site, release notes and SHA256SUMS.
 # Usage: eng/release.sh [DIRECTORY [PLATFORM...]]    default: out/release/VERSION win-x64 linux-arm64 osx-arm64
-# Needs the .NET SDK, gcc or clang, binutils, dpkg-deb and zip.
+# Needs the .NET SDK, gcc or clang, binutils, dpkg-deb, zip, jq, helm and syft.
 set -euo pipefail
 umask 022
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -17,8 +17,14 @@ fail() {
   exit 1
 }
 
-for tool in dotnet objdump dpkg dpkg-deb zip; do command -v $tool > /dev/null || fail "$tool is not installed."; done
+for tool in dotnet objdump dpkg dpkg-deb zip jq helm syft; do
+  command -v $tool > /dev/null || fail "$tool is not installed."
+done
 [[ -z $(ls -A "$target" 2> /dev/null) ]] || fail "'$target' is not empty. Delete it, or name another directory."
+number=${version%%-*}
+# The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
+heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
+  fail "CHANGELOG.md has no section for $number."
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -33,9 +39,10 @@ make_site() {
   make_tar "kvorum-$version-site"
 }
 
-# make_archive PLATFORM FOLDER
+# make_archive PLATFORM FOLDER DEPS_JSON
 make_archive() {
   local name=kvorum-$version-$1
+  eng/sbom.sh "$version" "$3" > "$work/release/$name.cdx.json"
   cp -r "$2" "$work/$name"
   cp LICENSE README.md CHANGELOG.md deploy/prometheus/alerts.yml "$work/$name"
   if [[ $1 == linux-* ]]; then cp deploy/systemd/kvorum.service "$work/$name"; fi
@@ -65,21 +72,61 @@ make_deb() {
   dpkg-deb --root-owner-group -Zgzip --build "$tree" "$work/release/kvorum_${deb_version}_$architecture.deb" > /dev/null
 }
 
+# An advisory stops a tagged release. A development build only reports it, so that old commits still build.
+check_advisories() {
+  local code=0
+  eng/advisories.sh "$work"/release/*.cdx.json src/*/packages.lock.json | tee "$work/advisories" >&2 || code=$?
+  case $code in
+    0 | 4) ;;
+    3) [[ $version == *-dev* ]] || fail "update the packages that have advisories." ;;
+    *) fail "eng/advisories.sh failed." ;;
+  esac
+}
+
+# The notes are read outside the repository, so the changelog's relative links become plain text.
+make_notes() {
+  cat > "$work/release/RELEASE-NOTES.md" << END
+# Kvorum $version
+
+Built on $(date -u +%F). The manual, with the upgrade guide and the known issues, is in \`kvorum-$version-site.tar.gz\`.
+
+## Changes
+$(awk -v heading="$heading" '/^## / { inside = ($0 == heading); next } inside' CHANGELOG.md |
+    sed -zE 's/\[([^][]*)\]\([^):]*\)/\1/g')
+
+## Dependencies
+
+Each \`*.cdx.json\` is the bill of materials of one archive. The native program includes:
+
+$(jq -r '.components[] | select(.name | test("App.Runtime|^RocksDB$")) | "- \(.name) \(.version)"' \
+    "$work/release/kvorum-$version-linux-$architecture.cdx.json")
+
+$(cat "$work/advisories")
+
+The check of advisories covers neither the dashboard's npm packages nor the C and C++ code in the RocksDB package.
+END
+}
+
+cp eng/feed.config "$work/release"
+helm package deploy/helm/kvorum --version "$version" --app-version "$version" --destination "$work/release" > /dev/null
 dotnet pack -v quiet -p:PackageOutputPath="$work/release"
 make_site
 dotnet publish src/Kvorum.Cli -c Release -v quiet -o "$work/program"
 [[ ! -e $work/program/kvorum.dll ]] || fail "the program is not native: install gcc and libc6-dev."
 [[ $("$work/program/kvorum" version) == "$version" ]] || fail "the sources changed during the build."
 chmod 644 "$work/program/librocksdb.so"
-make_archive "linux-$architecture" "$work/program"
+make_archive "linux-$architecture" "$work/program" \
+  "src/Kvorum.Cli/bin/Release/net10.0/linux-${architecture/amd64/x64}/kvorum.deps.json"
 make_deb
 
 # The native compiler needs the target's linker, so these archives bring the .NET runtime instead.
 for platform in "${platforms[@]}"; do
   [[ $platform != "linux-$architecture" ]] || continue
   dotnet publish src/Kvorum.Cli -c Release -v quiet -r "$platform" --self-contained -p:PublishAot=false -o "$work/$platform"
-  make_archive "$platform" "$work/$platform"
+  make_archive "$platform" "$work/$platform" "$work/$platform/kvorum.deps.json"
 done
+check_advisories
+make_notes
 [[ $(eng/version.sh) == "$version" ]] || fail "the sources changed during the build."
 (cd "$work/release" && sha256sum -- * > ../SHA256SUMS)
 mkdir -p "$target"

@@ -91,7 +91,7 @@ step_test() { dotnet test --no-build "${report[@]}"; }
 
 step_release() {
   need "gcc or clang" bash -c 'type gcc || type clang'
-  need "binutils, dpkg, zip and git" type objdump dpkg-deb zip git
+  need "binutils, dpkg, zip, git, jq, helm and syft" type objdump dpkg-deb zip git jq helm syft
   tune_sdk
   tests/Kvorum.Package.Tests/clone.sh "$RESULTS/clone"
   cd "$RESULTS"

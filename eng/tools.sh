@@ -42,7 +42,7 @@ install_packages() {
   local packages=(debian-archive-keyring libc6-dev '?name(^librocksdb[0-9])' netavark aardvark-dns python3-etcd3 wine64) pair
   for pair in strace curl zsh fish chromium git gcc openssl podman runc iptables objdump:binutils \
     etcdctl:etcd-client redis-cli:redis-tools ip:iproute2 nft:nftables systemd-analyze:systemd \
-    zip unzip wine; do
+    zip unzip jq wine; do
     has "${pair%:*}" || packages+=("${pair#*:}")
   done
   fetch "${packages[*]}" apt_install "${packages[@]}"
@@ -98,6 +98,7 @@ has_node || from_conda node nodejs=22 # Debian 12's is too old for the dashboard
 has kube-apiserver kube-controller-manager kubectl helm ||
   from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4
 from_conda compose docker-compose=5 # Debian 12 has only version 1.
+has syft || from_conda syft syft=1.44 # It writes a release's bills of materials.
 has weed || from_conda seaweedfs seaweedfs=4.18 # An S3 server.
 if [[ " $* " == *" --long "* ]]; then
   fetch qemu apt_install qemu-user libc6-arm64-cross libstdc++6-arm64-cross

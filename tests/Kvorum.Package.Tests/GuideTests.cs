@@ -12,7 +12,7 @@ public sealed class GuideTests(PackageFeed feed) : IDisposable
     [Fact]
     public async Task The_tool_is_installed_and_runs_a_cluster()
     {
-        await _user.RunAsync(feed.Clone, UserPages.Commands("docs/guide/install.md", "dotnet tool install"));
+        await _user.RunAsync(feed.Clone, UserPages.Commands("docs/guide/install.md", "dotnet pack src"));
         var port = FreePorts.Block(30);
 
         using var up = _user.Start(_user.Home.Path, $"exec kvorum up --port {port}");

@@ -102,7 +102,7 @@ public sealed class ReadmeTests(PackageFeed feed) : IDisposable
     private Task<string> RunAsync(string command) =>
         _user.RunAsync(feed.Clone, _exports + Regex.Replace(command, "^kvorum (?!.*--timeout).*", "$0 --timeout 30s"));
 
-    private static async Task PrintsAsync(KvorumProcess process, string text)
+    internal static async Task PrintsAsync(KvorumProcess process, string text)
     {
         await Wait.UntilAsync(text, Tool.Limit, () => process.HasExited || process.Output.Contains(text));
         Assert.False(process.HasExited, $"Expected '{text}', but it ended:\n{process.Output}\n{process.Errors}");
