@@ -78,7 +78,8 @@ step_tools() {
 step_build() {
   tune_sdk
   dotnet restore --locked-mode -v quiet
-  dotnet build --no-restore -v quiet
+  # The SDK compiles a project again if its last build skipped the analyzers.
+  dotnet build --no-restore -v quiet -p:RunAnalyzers=true
 }
 
 step_format() {
@@ -86,7 +87,7 @@ step_format() {
   dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/' web proto
 }
 
-# The README's command.
+# The README's tests, on the build with analyzers.
 step_test() { dotnet test --no-build "${report[@]}"; }
 
 step_release() {
@@ -122,7 +123,7 @@ step_mutants() {
   local sample=(--mutants "3,4,6")
   if is_long; then sample=(); fi
   dotnet "$KVORUM_MUTANTS" verify mutants --seed 1000 "${sample[@]}"
-  build=mutants/Release run_tests Kvorum.Simulator.Tests --filter-trait Build=mutants
+  build=mutants/Release run_tests Kvorum.Simulator.Tests --filter-trait Build=mutants Needs=mutants
 }
 
 step_recordings() {

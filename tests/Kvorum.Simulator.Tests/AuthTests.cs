@@ -24,6 +24,7 @@ public class AuthTests
     [Theory]
     [InlineData(76, "A1")]
     [InlineData(77, "A2")]
+    [Trait("Needs", "mutants")]
     public void Stale_permissions_are_found(int mutant, string rule)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");

@@ -21,6 +21,7 @@ public sealed class DiskFaultTests
     [InlineData(FaultKind.KillThenPowerLoss, 67)]
     [InlineData(FaultKind.KillThenPowerLoss, 68)]
     [InlineData(FaultKind.NoSpace, 69)]
+    [Trait("Needs", "mutants")]
     public void The_fault_finds_its_seeded_bug(FaultKind kind, int mutant)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");

@@ -29,6 +29,7 @@ public class DistanceTests
     [Theory]
     [InlineData(70, 75_000, "V4")]
     [InlineData(71, 150_000, "V5")]
+    [Trait("Needs", "mutants")]
     public void A_timeout_that_assumes_a_local_network_is_found(int mutant, int siteDelay, string rule)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");

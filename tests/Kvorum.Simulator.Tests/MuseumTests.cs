@@ -46,6 +46,7 @@ public class MuseumTests
 
     [Theory]
     [MemberData(nameof(Names))]
+    [Trait("Needs", "mutants")]
     public void The_seeded_bug_is_found(string name)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");

@@ -43,15 +43,14 @@ public class PlacementTests
     }
 
     [Fact]
+    public void A_tie_breaker_stops_leading() => Assert.Null(Simulation.Run(TieBreakerPlan()).Violation);
+
+    [Fact]
+    [Trait("Needs", "mutants")]
     public void A_tie_breaker_that_keeps_leading_is_found()
     {
-        // Nodes 1 and 2 have priority 0, and one of them leads while node 3 is down.
-        var plan = Plan(new SimSettings { LeaderPriorities = 100 }) with
-        {
-            Faults = [new Fault(1, FaultKind.Crash, 5_000_000, 5_000_000, [3], 0)],
-        };
-        Assert.Null(Simulation.Run(plan).Violation);
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");
+        var plan = TieBreakerPlan();
         MutantCatalog.SwitchOn(90);
         try
         {
@@ -74,4 +73,10 @@ public class PlacementTests
                 i, 1 + (i % 8), 3_000_000 + (i * 100_000), [new Step(StepKind.Write, $"k{i % 8}", $"v{i}", null)],
                 IsLocal: false, HasSession: false)),
         ]);
+
+    /// <summary>Nodes 1 and 2 have priority 0, and one of them leads while node 3 is down.</summary>
+    private static SimPlan TieBreakerPlan() => Plan(new SimSettings { LeaderPriorities = 100 }) with
+    {
+        Faults = [new Fault(1, FaultKind.Crash, 5_000_000, 5_000_000, [3], 0)],
+    };
 }

@@ -41,6 +41,7 @@ public class UpgradeTests
     [Theory]
     [InlineData(72)]
     [InlineData(73)]
+    [Trait("Needs", "mutants")]
     public void New_data_on_an_old_build_is_found(int mutant)
     {
         Assert.SkipUnless(MutantCatalog.IsBuiltIn, "Only a build made with -p:Mutants=true has the seeded bugs.");
