@@ -1,3 +1,4 @@
+using System.Globalization;
 using static Kvorum.Kv.Tests.TestMachine;
 
 namespace Kvorum.Kv.Tests;
@@ -19,8 +20,16 @@ public abstract class EngineCostTests
 
     private const int StepsPerRecountedKeyMax = 4;
 
+    private const int SeedCount = 10;
+
+    /// <summary>The run's seed chooses which of the long run's seeds the sample takes.</summary>
+    private static readonly int SeedOffset = int.Parse(
+        Environment.GetEnvironmentVariable("KVORUM_PROCEDURE_SEED") ?? "0", CultureInfo.InvariantCulture) % SeedCount;
+
     public static TheoryData<int, int> SeedsAndSizes => new MatrixTheoryData<int, int>(
-        Enumerable.Range(1, TestSupport.Campaign.Size(sample: 2, full: 10)), [400, 4_000]);
+        Enumerable.Range(SeedOffset, TestSupport.Campaign.Size(sample: 2, full: SeedCount))
+            .Select(number => 1 + (number % SeedCount)),
+        [400, 4_000]);
 
     [Theory]
     [MemberData(nameof(SeedsAndSizes))]
@@ -197,7 +206,7 @@ public abstract class EngineCostTests
             var from = Revision + 1;
             Write(Enumerable.Range(_size - 10, 10), i => PutOf($"/app/{i:d7}"));
             _test.Machine.Publish();
-            CheckResume(from, 10);
+            Assert.True(CheckResume(from, 10) > 0, $"after {_lastStep}: a resumed watch counted no step");
             var oldest = Math.Max(1, _test.Engine.CompactedRevision);
             Check("watch of a quiet key", 1, () => Replay(new HistoryQuery(Bytes("/quiet"), default, oldest)));
             Check("replay", _changes + _size, () => Replay(new HistoryQuery(Bytes("/"), Bytes("0"), oldest)));
@@ -210,7 +219,7 @@ public abstract class EngineCostTests
 
         private static TxnOperation PutOf(string key) => new() { Put = new Put(Bytes(key), new byte[100]) };
 
-        private void CheckResume(long from, int changes) =>
+        private long CheckResume(long from, int changes) =>
             Check("resumed watch", changes, () => Replay(new HistoryQuery(Bytes("/app/"), Bytes("/app0"), from)));
 
         /// <summary>Reads in batches, with the previous values of some events.</summary>
@@ -235,10 +244,16 @@ public abstract class EngineCostTests
         {
             var first = query.Limit == Page ? _test.Query(query) : null;
             var recounted = first is { Count: <= RecountedKeysMax } && !query.SkipsCount ? first.Count : 0;
-            Check($"{name} at {query.AtRevision}", first is null ? 1 : Page, () => _test.Query(query), recounted);
+            var returned = 0;
+            var steps = Check(
+                $"{name} at {query.AtRevision}", first is null ? 1 : Page,
+                () => returned = _test.Query(query).Rows.Count, recounted);
+
+            // A counter that has stopped would satisfy every upper bound.
+            Assert.True(returned < Page || steps >= Page / 2, $"after {_lastStep}: {name} counted only {steps} steps");
         }
 
-        private void Check(string name, long items, Action operation, long recounted = 0)
+        private long Check(string name, long items, Action operation, long recounted = 0)
         {
             var before = _tests.Steps(_test.Engine);
             operation();
@@ -247,6 +262,8 @@ public abstract class EngineCostTests
             {
                 Excesses.Add($"after {_lastStep}: {name} took {steps} steps for {items} items");
             }
+
+            return steps;
         }
 
         private void Age(string name, long changes, Action step)

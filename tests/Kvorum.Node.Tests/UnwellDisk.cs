@@ -9,6 +9,7 @@ internal sealed class UnwellDisk : IDisk
     private readonly object _gate = new();
     private string? _hanging;
     private int _waiting;
+    private int _refusedWrites;
 
     /// <summary>Files whose path contains this may not grow; null: all may.</summary>
     public string? Full { get; set; }
@@ -18,6 +19,9 @@ internal sealed class UnwellDisk : IDisk
 
     /// <summary>How many syncs hang at the moment.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
+
+    /// <summary>The number of writes that have failed because the disk was full.</summary>
+    public int RefusedWrites => Volatile.Read(ref _refusedWrites);
 
     /// <summary>
     /// From now on a sync of such files, those of the log if nothing is said, does not return before
@@ -83,6 +87,7 @@ internal sealed class UnwellDisk : IDisk
             if (owner.Full is { } full && Path.Contains(full, StringComparison.Ordinal)
                 && (owner.IsCopyOnWrite || offset + bytes.Length > file.Length))
             {
+                Interlocked.Increment(ref owner._refusedWrites);
                 throw new IOException($"pwrite {Path}: No space left on device (error 28).", DiskErrors.NoSpace);
             }
 

@@ -129,6 +129,7 @@ public sealed class UnwellDiskTests
         cluster.Start(behind);
         await TestCluster.UntilAsync("it follows", () => cluster[behind].Status.Leader is not null);
         await TestCluster.PutAsync(await cluster.LeaderAsync(), "more", "value");
+        await TestCluster.UntilAsync("a failed write of the snapshot", () => disk.RefusedWrites > 0);
         Assert.Equal(0, cluster[behind].Metrics.SnapshotsInstalled);
         Assert.False(cluster[behind].Stopped.IsCompleted);
         disk.Full = null;

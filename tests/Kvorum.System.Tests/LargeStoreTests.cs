@@ -98,7 +98,7 @@ public sealed class LargeStoreTests
         });
         var installed = Regex.Match(learner.Log, $@"engine's files with the leader's at \d+/{index}: (\d+) bytes");
         Assert.True(installed.Success, "The learner installed another snapshot.");
-        Assert.InRange(long.Parse(installed.Groups[1].Value, null), 1, DataBytes / 3);
+        Assert.InRange(long.Parse(installed.Groups[1].Value, null), DataBytes / 10, DataBytes / 3);
         var last = (await Wait.ForAsync("the leader's status", Limit, node.StateAsync)).LastApplied;
         await Wait.UntilAsync("the learner's catching up", Limit, async () =>
             (await learner.StateAsync())?.LastApplied >= last);

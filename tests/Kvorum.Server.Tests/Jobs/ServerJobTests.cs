@@ -49,6 +49,51 @@ public sealed class ServerJobTests
     }
 
     [Fact]
+    public async Task An_auth_change_reaches_every_stream_after_the_job_failed_between_two_of_them()
+    {
+        await using var cluster = new TestCluster(1);
+        var server = await StartAsync(cluster, (_, _) => false, cluster.Options(1));
+        await cluster.GetUntilAsync(1, "/readyz", 200);
+        var calls = 0;
+        var notified = new ConcurrentDictionary<int, bool>();
+        using var first = server.Context.Gate.Monitor.Subscribe(() => Notify(1));
+        using var second = server.Context.Gate.Monitor.Subscribe(() => Notify(2));
+
+        await PostAsync(cluster, "/v3/auth/role/add", """{"name":"reader"}""");
+
+        await cluster.Logs.WaitForAsync($"Error Background job {Job.AuthMonitor} failed");
+        await Wait.UntilAsync("both notifications", Wait.Usual, () => notified.Count == 2);
+
+        void Notify(int stream)
+        {
+            calls++;
+            notified[stream] = calls == 2 ? throw new InvalidOperationException("injected") : true;
+        }
+    }
+
+    [Fact]
+    public async Task A_backup_job_that_fails_between_saving_and_pruning_leaks_no_file_and_no_memory()
+    {
+        await using var cluster = new TestCluster(1);
+        var options = cluster.Options(1);
+        var folder = $"{options.DataPath}-backups";
+        options = options with { BackupPath = folder, BackupInterval = TimeSpan.FromSeconds(1), BackupsKept = 1 };
+        var server = await StartAsync(cluster, (_, _) => false, options);
+        await cluster.Logs.WaitForAsync("Saved and verified the backup");
+
+        // The job logs after saving a backup, and again in its own error handler.
+        cluster.Logs.FailsAt = " backup ";
+        await cluster.Logs.WaitForAsync($"Error Background job {Job.ScheduledBackup} failed");
+        var unpruned = Directory.GetFiles(folder, "*.db", SearchOption.AllDirectories);
+        cluster.Logs.FailsAt = null;
+
+        Assert.NotEmpty(unpruned);
+        await Wait.UntilAsync("the pruning of those backups", Wait.Usual, () => !unpruned.Any(File.Exists));
+        await server.StopAsync();
+        Assert.Equal(0, server.Context.Budget.BytesOf(MemoryUse.Streams));
+    }
+
+    [Fact]
     public async Task Jobs_that_keep_failing_stop_the_node_only_once_authentication_is_on()
     {
         await using var cluster = new TestCluster(1);
