@@ -4,6 +4,8 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Client.Tests;
 
 /// <summary>A call that waits for something also waits for the cluster.</summary>
+[Trait("Campaign", "sample")]
+[Trait("Leadership", "stable")]
 public sealed class OutageTests
 {
     private static readonly TimeSpan Brief = TimeSpan.FromSeconds(2);

@@ -184,6 +184,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task Idle_consumers_store_nothing_and_only_a_take_has_a_lease_which_it_replaces() =>
         Cluster.RunAsync(1, async cluster =>
         {
@@ -207,6 +209,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     [InlineData(false, "enqueued")]
     [InlineData(false, "random")]
     [InlineData(false, "failed")]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task Items_that_are_too_large_to_move_do_not_block_the_others(bool takes, string kind) =>
         Cluster.RunAsync(1, async cluster =>
         {
@@ -230,6 +234,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
         }, "--max-request-bytes", $"{LargeBytes + 150}");
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task An_item_that_is_too_large_to_move_takes_turns_with_the_others() => Cluster.RunAsync(1, async cluster =>
     {
         await cluster.SettledAsync();
@@ -246,6 +252,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     }, "--max-request-bytes", $"{LargeBytes + 150}");
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task In_a_full_queue_items_that_are_too_large_to_reserve_are_passed() => Cluster.RunAsync(1, async cluster =>
     {
         await cluster.SettledAsync();
@@ -372,6 +380,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task A_user_with_one_prefix_one_lease_and_no_watchers_consumes_and_a_producer_need_not_read() =>
         Cluster.RunAsync(1, async cluster =>
         {
@@ -406,6 +416,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
         }, "--bcrypt-cost", "4");
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task In_a_full_store_items_can_be_completed_and_dequeued_and_a_take_says_what_to_do() =>
         Cluster.RunAsync(1, async cluster =>
         {
@@ -447,6 +459,8 @@ public sealed class QueueProgressTests(ClusterFixture nodes) : IDisposable
         }, "--quota-backend-bytes", "2MiB");
 
     [Fact]
+    [Trait("Campaign", "sample")]
+    [Trait("Leadership", "stable")]
     public Task A_take_whose_large_response_is_lost_still_gets_its_item_once() => Cluster.RunAsync(1, async cluster =>
     {
         await cluster.SettledAsync();

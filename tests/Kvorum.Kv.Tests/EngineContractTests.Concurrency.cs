@@ -15,6 +15,7 @@ public abstract partial class EngineContractTests
     /// go, so that the tree grows and shrinks; compaction runs, so that memory is used again under the readers.
     /// </summary>
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task Every_view_sees_a_whole_publish_while_the_writer_goes_on()
     {
         using var engine = Open();

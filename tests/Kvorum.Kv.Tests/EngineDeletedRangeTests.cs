@@ -130,6 +130,7 @@ public abstract class EngineDeletedRangeTests(IEngine engine) : IDisposable
     }
 
     [Fact]
+    [Trait("Campaign", "sample")]
     public async Task A_concurrent_reader_finds_the_one_key_of_each_revision()
     {
         Set(0, 1_000, exists: true);
