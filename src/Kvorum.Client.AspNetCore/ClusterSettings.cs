@@ -34,11 +34,11 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     }
 
     /// <summary>
-    /// Configuration is read synchronously: this blocks for as long as one call to the cluster may take.
+    /// Loads the settings. The configuration API is synchronous, so this blocks for up to the client's timeout.
     /// </summary>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
 
-    /// <summary>Takes the application's loggers, unless the options name others.</summary>
+    /// <summary>Switches to the application's loggers, unless the client options specify their own.</summary>
     public void Offer(ILoggerFactory loggers) => (_options.Loggers as StartupLog)?.ForwardTo(loggers);
 
     /// <summary>Disposes the client, which also ends the watch of the settings.</summary>
@@ -56,7 +56,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         {
             if (_settings is { } known)
             {
-                await known.RefreshAsync(_stop.Token).ConfigureAwait(false); // Somebody called Reload.
+                await known.RefreshAsync(_stop.Token).ConfigureAwait(false); // The application called Reload.
             }
             else
             {
@@ -101,12 +101,12 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task FollowAsync()
     {
-        Activity.Current = null; // This outlives the trace that loaded the settings.
+        Activity.Current = null; // The watch outlives the trace that loaded the settings.
         try
         {
             var settings = _settings ??= await OpenWhenThereAsync().ConfigureAwait(false);
             await using var changes = settings.Changes(cancel: _stop.Token).GetAsyncEnumerator();
-            var next = changes.MoveNextAsync(); // From here on no change is missed.
+            var next = changes.MoveNextAsync(); // Subscribe first, so that no change is missed.
             TakeAndGoOn(settings);
             while (await next.ConfigureAwait(false))
             {
@@ -120,7 +120,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
         {
-            // The program ends, or has a new configuration.
+            // The application is shutting down, or has replaced its configuration.
         }
         catch (Exception e)
         {
@@ -150,7 +150,9 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
     }
 
-    /// <summary>A change callback that blocks must not hold back later values.</summary>
+    /// <summary>
+    /// Applies the settings, and runs change callbacks on the thread pool so that they cannot delay later changes.
+    /// </summary>
     private void TakeAndGoOn(DistributedDictionary<string> settings)
     {
         if (Take(settings))
@@ -206,7 +208,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (Exception e)
         {
-            _logger.SettingsRefused(e, _prefix); // The program's own callback; the next change must still arrive.
+            _logger.SettingsRefused(e, _prefix); // A failing application callback must not stop later changes.
         }
     }
 }

@@ -83,7 +83,7 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Makes a holder notice when its key is deleted.</summary>
+    /// <summary>Starts watching a holder's key, so that its deletion signals the loss of the lock.</summary>
     public void Monitor(Ticket holder)
     {
         lock (_gate)
@@ -143,7 +143,8 @@ internal sealed partial class LockSession
         }
         catch (Exception)
         {
-            // The next list reports a lasting cause, such as a closed client. Otherwise this amounts to polling.
+            // The next list reports a permanent failure, such as a closed client. Otherwise the delay turns the watch
+            // into polling.
             await Task.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return false;
         }
