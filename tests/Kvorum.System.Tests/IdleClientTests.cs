@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Kvorum.Client;
 
 namespace Kvorum.SystemTests;
@@ -73,6 +74,42 @@ public sealed class IdleClientTests
         {
             clients.ForEach(client => client.Dispose());
         }
+    }
+
+    [Fact]
+    public async Task A_full_node_survives_when_four_times_its_clients_connect_and_write_at_once()
+    {
+        using var cluster = Cluster.Start(1, new() { ["DOTNET_GCHeapHardLimit"] = "0xC000000" }, IdleClient.NoPings);
+        var node = await cluster.LeaderAsync();
+        var url = new Uri(node.ClientUrl);
+        using var admin = new KvorumClient(new KvorumClientOptions { Endpoints = [url], Timeout = Wait.Usual });
+        for (var i = 0; i < 88; i++)
+        {
+            await admin.PutAsync($"large/{i}", new string('v', MiB), cancel: Cancel);
+        }
+
+        var lease = await admin.GrantFixedLeaseAsync(TimeSpan.FromHours(1), cancel: Cancel);
+        ConcurrentBag<IdleClient> clients = [];
+        try
+        {
+            var burst = Task.WhenAll(Enumerable.Range(0, 2_800).Select(async _ =>
+            {
+                var client = await IdleClient.ConnectAsync(url, lease, tls: null, Cancel);
+                clients.Add(client);
+                await client.SendPutsAsync(count: 16, valueBytes: 100, Cancel);
+                await client.RenewAsync(Cancel);
+            }));
+            await Task.WhenAny(burst).WaitAsync(4 * Wait.Usual, Cancel); // Most clients fail, because they are refused.
+        }
+        finally
+        {
+            clients.ToList().ForEach(client => client.Dispose());
+        }
+
+        Assert.DoesNotContain("OutOfMemory", node.Log, StringComparison.Ordinal);
+        await admin.PutAsync("last", "written", cancel: Cancel);
+        Assert.NotEmpty(clients);
+        Assert.Contains("(resource 'connections')", node.Log, StringComparison.Ordinal);
     }
 
     /// <summary>Events too small for a reservation fill the kernel's buffers, and then the node's.</summary>

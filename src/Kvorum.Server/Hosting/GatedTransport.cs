@@ -21,10 +21,21 @@ internal sealed class GatedTransport(IConnectionListenerFactory transport) : ICo
 
     private sealed class Listener(IConnectionListener listener, Func<SafeHandle, bool> admits) : IConnectionListener
     {
+        /// <summary>After this many connections, the loop lets the thread pool admit or refuse them.</summary>
+        private const int BatchConnections = 16;
+
+        private long _accepts;
+
         public EndPoint EndPoint => listener.EndPoint;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
         {
+            _accepts++;
+            if (_accepts % BatchConnections == 0)
+            {
+                await Task.Yield();
+            }
+
             while (await listener.AcceptAsync(cancellationToken).ConfigureAwait(false) is { } connection)
             {
                 if (admits(connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket.SafeHandle))

@@ -27,7 +27,11 @@ internal static class Listeners
         port ??= new ClientPortOptions();
         var builder = EmptyBuilder(loggers);
         builder.Services.AddRoutingCore();
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = ServerLimits.SocketBufferBytes);
+        builder.WebHost.UseSockets(sockets =>
+        {
+            sockets.MaxReadBufferSize = budget.ReadAheadBytes;
+            sockets.Backlog = int.MaxValue; // A burst waits in the kernel, which reduces this to its own maximum.
+        });
         builder.Services.AddSingleton(budget.Pools);
         builder.Services.RemoveAll<IConnectionListenerFactory>();
         builder.Services.AddSingleton<SocketTransportFactory>();

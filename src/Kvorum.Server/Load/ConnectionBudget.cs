@@ -32,20 +32,33 @@ internal sealed class ConnectionBudget
     private readonly BlockPools _pools;
     private readonly HeapLimit _heap;
     private readonly ContainerLimit _container = new();
+    private readonly ReadGate _gate;
+    private readonly HeapHeadroom _headroom = new();
+    private readonly Lock _measuring = new();
     private long _bufferedBytes;
     private long _measuredAt;
     private int _isFreeing;
     private volatile bool _hasTls;
 
+    /// <summary>This is false for an embedded node, whose heap belongs to the application.</summary>
+    private volatile bool _ownsProcess;
+
     public ConnectionBudget(MemoryBudget budget, DescriptorBudget descriptors)
     {
         (_budget, _connections, _heap) = (budget, new ConnectionPool(budget), new HeapLimit(budget.Time));
-        _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnBuffersGrown);
+        _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnPoolsGrown);
+        _gate = new ReadGate(() => budget.BytesOf(MemoryUse.Connections) > budget.ReserveBytes, ScheduleTurn);
         _descriptors = descriptors;
         FitDescriptors();
     }
 
     public IMemoryPoolFactory<byte> Pools => _pools;
+
+    /// <summary>What a socket reads ahead of the gate. With a small budget, each can have only one block.</summary>
+    public int ReadAheadBytes =>
+        _budget.BytesMax < (long)ServerLimits.ClientConnectionsMax * ServerLimits.SocketBufferBytes
+            ? BlockPools.BlockBytes
+            : ServerLimits.SocketBufferBytes;
 
     /// <summary>The lasting connections, their limit, and the limit of open files if that is what sets it.</summary>
     public (int Count, int CountMax, int? OpenFilesMax) Occupancy => (
@@ -65,7 +78,11 @@ internal sealed class ConnectionBudget
     /// <summary>Bodies that wait lose their reservation when data grows into it.</summary>
     private long WaitingBytes => Math.Min(_budget.WaitingBodyBytes, Math.Max(_budget.FreeBytes, _budget.BytesMax));
 
-    private long ExcessBufferBytes => UnreservedBytes - _connections.ClosingBytes - (_budget.BytesMax / 2)
+    /// <summary>A connection that waits at the gate has not stalled, so its block may use room in its pool.</summary>
+    private long GatedBytes => Math.Clamp(
+        _budget.LimitOf(Pool.Connections) - _budget.BytesOf(Pool.Connections), 0, (long)_gate.Waiters * ReadAheadBytes);
+
+    private long ExcessBufferBytes => UnreservedBytes - GatedBytes - _connections.ClosingBytes - (_budget.BytesMax / 2)
         - Math.Clamp(_budget.FreeBytes - _budget.BytesOf(Pool.Requests), 0, _budget.BurstBytes);
 
     public void Configure(Http2Limits limits)
@@ -97,8 +114,16 @@ internal sealed class ConnectionBudget
         // The memory outside the heap holds the TLS library's buffers for the first connections only.
         var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
+        var socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
         using var buffers = new ConnectionBuffers(BlockPools.ForStreams(pool), CountBuffered);
         var open = _connections.Add(connection, buffers, MemoryCosts.ConnectionBytes + (isSecure ? tlsBytes : 0));
+        if (open is null)
+        {
+            return;
+        }
+
+        connection.Transport =
+            new GatedInput(connection.Transport, socket, _gate, () => open.IsEvicted, connection.ConnectionClosed);
         connection.Features.Set<IMemoryPoolFeature>(buffers);
         connection.Features.Set(open);
         try
@@ -121,8 +146,9 @@ internal sealed class ConnectionBudget
         {
             if (node() is { } running)
             {
+                _ownsProcess = true;
                 Resize(running);
-                FitContainer();
+                FitProcess();
             }
 
             var isTight = _descriptors.IsTight;
@@ -156,6 +182,59 @@ internal sealed class ConnectionBudget
         _connections.Resize(_descriptors.Measure(), _descriptors.Shortage);
     }
 
+    private void ScheduleTurn(Action turn) => ThreadPool.UnsafeQueueUserWorkItem(RunTurn, turn, preferLocal: false);
+
+    private void RunTurn(Action turn)
+    {
+        // No turn begins while another thread is making room.
+        lock (_measuring)
+        {
+            FitProcess();
+        }
+
+        turn();
+    }
+
+    /// <summary>Measures the heap and the container, which a burst can fill between two resizes.</summary>
+    private void FitProcess()
+    {
+        if (!_ownsProcess)
+        {
+            return;
+        }
+
+        // The caller may hold Kestrel's locks, so it must not wait for another thread's measurement.
+        var isEntered = _measuring.TryEnter();
+        if (!isEntered)
+        {
+            return;
+        }
+
+        try
+        {
+            FitHeap();
+            FitContainer();
+        }
+        catch (OutOfMemoryException)
+        {
+            // Choosing the connections to close allocates too. The next turn or resize tries again.
+        }
+        finally
+        {
+            _measuring.Exit();
+        }
+    }
+
+    private void FitHeap()
+    {
+        var bytes = _gate.IsActive ? _headroom.MakeRoom() : 0;
+        if (bytes > 0)
+        {
+            var bytesMax = _budget.BytesOf(Pool.Connections) / 2;
+            _connections.Free(Math.Min(bytes, bytesMax) - _connections.ClosingBytes, LastingBytesOf);
+        }
+    }
+
     private void Resize(KvorumNode node)
     {
         var (status, buffers) = (node.Status, UnreservedBytes);
@@ -173,7 +252,8 @@ internal sealed class ConnectionBudget
     /// <summary>The TLS library's buffers are outside the heap, and triple when a connection gets busy.</summary>
     private void FitContainer()
     {
-        if (_hasTls && _container.MakeRoom(LentBytes) is > 0 and var bytes)
+        var bytes = _hasTls ? _container.MakeRoom(LentBytes) : 0;
+        if (bytes > 0)
         {
             _connections.Free(Math.Min(bytes, LentBytes) - _connections.ClosingBytes, LastingBytesOf);
         }
@@ -210,6 +290,17 @@ internal sealed class ConnectionBudget
         }
     }
 
+    /// <summary>Sockets read ahead without a turn, so thousands of them can fill the heap between two turns.</summary>
+    private void OnPoolsGrown()
+    {
+        if (_gate.IsActive)
+        {
+            FitProcess();
+        }
+
+        OnBuffersGrown();
+    }
+
     /// <summary>At once: the thread pool is behind here, and aborting a socket takes no HTTP/2 lock.</summary>
     private void OnBuffersGrown()
     {
@@ -226,6 +317,18 @@ internal sealed class ConnectionBudget
             return;
         }
 
+        try
+        {
+            CloseExcess();
+        }
+        finally
+        {
+            Volatile.Write(ref _isFreeing, 0);
+        }
+    }
+
+    private void CloseExcess()
+    {
         var bytes = ExcessBufferBytes;
         if (bytes > 0)
         {
@@ -238,7 +341,5 @@ internal sealed class ConnectionBudget
         {
             _connections.Free(bytes, LastingBytesOf);
         }
-
-        Volatile.Write(ref _isFreeing, 0);
     }
 }

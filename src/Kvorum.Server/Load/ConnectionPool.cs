@@ -20,6 +20,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     /// <summary>Oldest first.</summary>
     private readonly List<OpenConnection> _temporary = [];
 
+    /// <summary>Temporary connections that lost their place. They hold their memory until they have ended.</summary>
+    private readonly HashSet<OpenConnection> _displaced = [];
+
     private long _lastNumber;
     private long _closingBytes;
     private volatile int _room = int.MaxValue;
@@ -79,29 +82,28 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Always succeeds, if need be at the expense of another temporary connection.</summary>
-    public OpenConnection Add(ConnectionContext context, ConnectionBuffers buffers, long bytes)
+    /// <summary>Admits a connection, if necessary by displacing a temporary one.</summary>
+    /// <returns>Null if the new connection was closed instead, because too many others are still closing.</returns>
+    public OpenConnection? Add(ConnectionContext context, ConnectionBuffers buffers, long bytes)
     {
         var connection = new OpenConnection(context, buffers, bytes, budget.Tenants.Anonymous, this)
         {
             Number = Interlocked.Increment(ref _lastNumber),
             Source = ClientSource.Of((context.RemoteEndPoint as IPEndPoint)?.Address),
         };
-        OpenConnection? displaced = null;
+        OpenConnection? closed;
         lock (_lock)
         {
-            connection.Owner.AddConnections(1);
-            if (!TryKeep(connection))
+            var isLasting = TryKeep(connection);
+            closed = isLasting ? null : AddTemporary(connection);
+            if (closed != connection)
             {
-                displaced = _temporary.Count >= TemporaryMax ? LeastDeserving() : null;
-                _temporary.RemoveAll(other => other == displaced);
-                _temporary.Add(connection);
-                connection.IsTemporary = true;
+                connection.Owner.AddConnections(1);
             }
         }
 
-        Close(displaced);
-        return connection;
+        Close(closed);
+        return closed == connection ? null : connection;
     }
 
     public void Claim(OpenConnection connection, Tenant user)
@@ -134,6 +136,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         {
             connection.Owner.AddConnections(-1);
             _temporary.Remove(connection);
+            _displaced.Remove(connection);
             if (_lasting.Remove(connection))
             {
                 budget.Release(MemoryUse.Connections, connection.Bytes, connection.Owner);
@@ -189,6 +192,27 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
             && _lasting.Add(connection);
     }
 
+    /// <returns>The connection that must be closed, which may be the new one; null if there was a place.</returns>
+    private OpenConnection? AddTemporary(OpenConnection connection)
+    {
+        OpenConnection? displaced = null;
+        if (_temporary.Count >= TemporaryMax)
+        {
+            if (_displaced.Count >= Math.Max(TemporaryMin, TemporaryMax))
+            {
+                return connection;
+            }
+
+            displaced = LeastDeserving();
+            _temporary.Remove(displaced);
+            _displaced.Add(displaced);
+        }
+
+        _temporary.Add(connection);
+        connection.IsTemporary = true;
+        return displaced;
+    }
+
     /// <summary>One whose user found no room, or else the oldest from the address that has most.</summary>
     /// <remarks>Closing silent connections first would hit root during its TLS handshake.</remarks>
     private OpenConnection LeastDeserving() => _temporary.Find(other => other.Owner.Rank is Rank.User)
@@ -198,6 +222,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     {
         if (connection is not null)
         {
+            connection.IsEvicted = true;
             budget.CountAbort(MemoryUse.Connections, connection.Owner, connection.Shortage);
             connection.Context.Abort(new ConnectionAbortedException("The node has no room for this connection."));
         }

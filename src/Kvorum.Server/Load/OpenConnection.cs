@@ -39,6 +39,9 @@ internal sealed class OpenConnection(
     /// <summary>What its end will free, once the node has begun to close it; else 0.</summary>
     public long ClosingBytes { get; set; }
 
+    /// <summary>Whether the pool has closed this connection to make room.</summary>
+    public bool IsEvicted { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public void AddKept(long keptBytes) => Interlocked.Add(ref _keptBytes, keptBytes);
 
     public void Claim(Tenant user)

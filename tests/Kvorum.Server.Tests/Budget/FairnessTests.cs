@@ -207,6 +207,24 @@ public sealed class FairnessTests
         Assert.Equal(0, _test["alice"].Connections + _test["root"].Connections + _test.Anonymous.Connections);
     }
 
+    [Fact]
+    public void Surplus_connections_are_closed_at_once_only_while_many_others_are_still_closing()
+    {
+        var filled = _test.Fill(MemoryUse.Streams, _test["alice"]);
+        var flood = Enumerable.Range(0, 500).Select(_ => new Connection()).ToArray();
+        var admitted = flood.Select(Add).OfType<OpenConnection>().ToArray();
+
+        Assert.InRange(admitted.Length, 64, 200);
+        Assert.Equal(admitted.Length / 2, flood.Count(connection => !connection.IsAborted));
+        Assert.Equal(admitted.Length, _test.Anonymous.Connections);
+
+        _pool.Remove(admitted[0]);
+        Assert.True(Arrive(null).IsTemporary);
+
+        Budget.Release(MemoryUse.Streams, filled, _test["alice"]);
+        Assert.False(Arrive(null).IsTemporary);
+    }
+
     [Theory]
     [InlineData("192.0.2.2")]
     [InlineData("2001:db8::{0:x}")]
@@ -237,6 +255,20 @@ public sealed class FairnessTests
     }
 
     [Fact]
+    public void A_read_during_the_installation_of_a_snapshot_is_not_blamed_on_a_full_store()
+    {
+        using var engine = Kv.MemoryEngine.Create();
+        var readable = new Node.ReadableEngine(engine);
+        var refusal = Assert.Throws<Node.OverloadedException>(
+            () => readable.Load(readable.ThrowIfLoading, discardsFirst: true));
+
+        Budget.Shortages.CountRefusal(refusal.Resource, "alice", refusal);
+
+        Assert.StartsWith("Busy: the node was installing a snapshot", refusal.Message);
+        Assert.EndsWith("installing a snapshot from the leader.", Assert.Single(Budget.Shortages.Recent()));
+    }
+
+    [Fact]
     public void A_rate_allows_one_second_at_once_and_then_its_pace()
     {
         var limit = _test["alice"].Rate;
@@ -260,6 +292,14 @@ public sealed class FairnessTests
             _pool.Free(_pool.ExcessBytes, connection => connection.IsTemporary ? 0 : connection.HeldBytes);
         }
 
+        EndAborted();
+    }
+
+    private OpenConnection? Add(Connection context) =>
+        _pool.Add(context, new ConnectionBuffers(MemoryPool<byte>.Shared, _ => { }), MemoryCosts.ConnectionBytes);
+
+    private void EndAborted()
+    {
         _open.FindAll(IsAborted).ForEach(_pool.Remove);
         _open.RemoveAll(IsAborted);
     }
@@ -279,8 +319,8 @@ public sealed class FairnessTests
     private OpenConnection Arrive(Tenant? user, string address = "127.0.0.1")
     {
         var context = new Connection { RemoteEndPoint = new IPEndPoint(IPAddress.Parse(address), 1) };
-        _open.Add(_pool.Add(
-            context, new ConnectionBuffers(MemoryPool<byte>.Shared, _ => { }), MemoryCosts.ConnectionBytes));
+        EndAborted();
+        _open.Add(Assert.IsType<OpenConnection>(Add(context)));
         if (user is not null)
         {
             _open[^1].Claim(user);

@@ -66,6 +66,30 @@ public sealed class ClientPortTests : IDisposable
     }
 
     [Fact]
+    public async Task Headers_may_exceed_the_read_ahead_of_a_small_node()
+    {
+        using var logs = new RecordingLoggers();
+        await using var app = await ListenAsync(
+            logs, http => http.Response.WriteAsync($"[{http.Request.Headers["x"][0]?.Length}]"), budgetBytes: 200_000);
+
+        Has("[20000]", await SendAsync($"GET / HTTP/1.1\r\nHost: a\r\nx: {new string('x', 20_000)}"));
+    }
+
+    [Fact]
+    public async Task A_cancelled_call_is_not_logged_as_refused()
+    {
+        await using var cluster = await StartAsync(isTls: false);
+        using var client = await ConnectAsync(_port, _files, isHttp2: true);
+        var post = Field(":method", "POST") + Field(":scheme", "http") + Field(":path", "/v3/watch");
+        Has("created", await client.RequestAsync(post + Field(":authority", "a"), Watch));
+
+        await client.CancelWhileReadingAsync();
+
+        Has(Version, await client.RequestAsync(Get("a")));
+        Assert.Empty(Refusals(cluster));
+    }
+
+    [Fact]
     public async Task What_the_web_server_refuses_is_logged_once_per_reason_with_the_address()
     {
         await using var cluster = await StartAsync(isTls: false);
@@ -235,10 +259,11 @@ public sealed class ClientPortTests : IDisposable
         return cluster;
     }
 
-    private async Task<WebApplication> ListenAsync(RecordingLoggers logs, RequestDelegate respond)
+    private async Task<WebApplication> ListenAsync(
+        RecordingLoggers logs, RequestDelegate respond, int budgetBytes = 1 << 30)
     {
         var budget = new ConnectionBudget(
-            new Budget.TestBudget(hasAuth: false, bytesMax: 1 << 30).Budget, new(() => null, _ => false, 0));
+            new Budget.TestBudget(hasAuth: false, bytesMax: budgetBytes).Budget, new(() => null, _ => false, 0));
         var app = Listeners.BuildClients([new Uri("http://127.0.0.1:0")], LiveCredentials.None, budget, logs);
         app.Run(respond);
         await app.StartAsync(TestContext.Current.CancellationToken);

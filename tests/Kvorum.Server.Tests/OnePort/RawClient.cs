@@ -63,6 +63,10 @@ internal sealed class RawClient(Socket socket, Stream stream) : IDisposable
         }
     }
 
+    /// <summary>Cancels the last stream and then updates its window, as a client that is still reading may.</summary>
+    public Task CancelWhileReadingAsync() =>
+        SendAsync(Frame(3, 0, _streamId, "\0\0\0\b") + Frame(8, 0, _streamId, "\0\0\0\u0001"));
+
     /// <summary>Reads until the condition holds or the server closes; a reset throws.</summary>
     public async Task<string> ReadAsync(Func<string, bool>? isComplete = null)
     {

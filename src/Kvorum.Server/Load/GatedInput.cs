@@ -1,0 +1,109 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+
+namespace Kvorum.Server;
+
+/// <summary>A connection's transport, whose input passes through the <see cref="ReadGate"/>.</summary>
+/// <remarks>
+/// One turn covers all input that has arrived, including that in the kernel. Otherwise every connection would hold
+/// part of a frame or a TLS record while it waits for its next turn. The end of the input waits too, because ending a
+/// connection allocates exceptions for all its streams before it frees anything.
+/// </remarks>
+/// <param name="isEvicted">Returns whether the node has closed the connection to free its memory.</param>
+/// <param name="closed">Signals that either side has closed the connection.</param>
+internal sealed class GatedInput(
+    IDuplexPipe transport, Socket socket, ReadGate gate, Func<bool> isEvicted, CancellationToken closed)
+    : PipeReader, IDuplexPipe
+{
+    private readonly PipeReader _input = transport.Input;
+
+    /// <summary>The buffer of the current read, if that read is gated.</summary>
+    private ReadOnlySequence<byte>? _buffer;
+
+    /// <summary>The bytes that have passed the gate and are not consumed yet.</summary>
+    private long _admittedBytes;
+
+    public PipeReader Input => this;
+
+    public PipeWriter Output => transport.Output;
+
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
+        gate.IsActive ? ReadInTurnAsync(cancellationToken) : _input.ReadAsync(cancellationToken);
+
+    /// <summary>Kestrel calls this only for the body of a request that the node has already seen.</summary>
+    public override bool TryRead(out ReadResult result) => _input.TryRead(out result);
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        _admittedBytes = _buffer is { } buffer ? _admittedBytes - buffer.Slice(0, consumed).Length : 0;
+        _buffer = null;
+        _input.AdvanceTo(consumed, examined);
+    }
+
+    public override void CancelPendingRead() => _input.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => _input.Complete(exception);
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> ReadInTurnAsync(CancellationToken cancel)
+    {
+        ReadResult read;
+        try
+        {
+            read = await _input.ReadAsync(cancel).ConfigureAwait(false);
+        }
+        catch (IOException)
+        {
+            await WaitForTurnAsync(0).ConfigureAwait(false);
+            throw;
+        }
+
+        var bytes = read.Buffer.Length;
+        if (_admittedBytes <= 0 && bytes > 0)
+        {
+            _admittedBytes = bytes < BlockPools.BlockBytes ? bytes : bytes + KernelBytes();
+            await WaitForTurnAsync(_admittedBytes).ConfigureAwait(false);
+        }
+        else if (read.IsCompleted)
+        {
+            await WaitForTurnAsync(0).ConfigureAwait(false);
+        }
+
+        if (isEvicted())
+        {
+            // Kestrel would allocate for this input just when memory is shortest.
+            _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+            throw new ConnectionAbortedException();
+        }
+
+        _buffer = read.Buffer;
+        return read;
+    }
+
+    private async Task WaitForTurnAsync(long bytes)
+    {
+        var turn = gate.EnterAsync(bytes);
+        await turn.WaitAsync(closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!isEvicted())
+        {
+            await turn.ConfigureAwait(false);
+        }
+    }
+
+    private int KernelBytes()
+    {
+        try
+        {
+            return socket.Available;
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            return 0; // The next read reports that the connection has ended.
+        }
+    }
+}

@@ -1,0 +1,70 @@
+namespace Kvorum.Server;
+
+/// <summary>Hands the input of many connections to the web server in turns, in order of arrival. Thread-safe.</summary>
+/// <remarks>
+/// The thread pool runs work in order, so Kestrel would allocate every request of a burst before the node could refuse
+/// the first. Each turn is therefore queued behind the work of the previous one. A reader waits only for the thread
+/// pool, and never for memory or for another client.
+/// </remarks>
+/// <param name="isActive">Returns whether there are enough connections to need turns.</param>
+/// <param name="schedule">Queues a turn behind the work that is already waiting.</param>
+internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
+{
+    public const int TurnBytes = 64 * 1024;
+
+    /// <summary>Even the shortest input can start a request, so it counts as this many bytes.</summary>
+    public const int InputBytesMin = 2 * 1024;
+
+    private readonly Lock _lock = new();
+
+    /// <summary>The queue has at most one entry for each connection. A turn is scheduled unless it is empty.</summary>
+    private readonly Queue<(TaskCompletionSource Turn, long Bytes)> _waiting = new();
+
+    private long _bytesLeft = TurnBytes;
+
+    public bool IsActive => isActive();
+
+    public int Waiters => _waiting.Count;
+
+    /// <summary>Completes when the caller may process this much input.</summary>
+    public Task EnterAsync(long bytes)
+    {
+        bytes = Math.Max(bytes, InputBytesMin);
+        lock (_lock)
+        {
+            if (_bytesLeft > 0)
+            {
+                _bytesLeft -= bytes;
+                return Task.CompletedTask;
+            }
+
+            var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _waiting.Enqueue((turn, bytes));
+            if (_waiting.Count == 1)
+            {
+                schedule(BeginTurn);
+            }
+
+            return turn.Task;
+        }
+    }
+
+    private void BeginTurn()
+    {
+        lock (_lock)
+        {
+            _bytesLeft += TurnBytes;
+            while (_bytesLeft > 0 && _waiting.Count > 0)
+            {
+                var (turn, bytes) = _waiting.Dequeue();
+                _bytesLeft -= bytes;
+                turn.SetResult();
+            }
+
+            if (_waiting.Count > 0)
+            {
+                schedule(BeginTurn);
+            }
+        }
+    }
+}
