@@ -12,7 +12,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class GatedTransport(IConnectionListenerFactory transport) : IConnectionListenerFactory
 {
-    /// <summary>Set it before binding.</summary>
+    /// <summary>Decides whether an accepted socket stays open. It must be set before binding.</summary>
     public Func<SafeHandle, bool> Admits { get; set; } = _ => true;
 
     public async ValueTask<IConnectionListener> BindAsync(

@@ -15,8 +15,8 @@ namespace Kvorum.Server;
 
 /// <summary>Builds the Kestrel hosts: for clients, for peers, and for clients in this process.</summary>
 /// <remarks>
-/// Separate, because a server that stops must refuse clients first and keep its peers until leadership is handed over;
-/// and because peer connections have a transport of their own.
+/// The hosts are separate because a stopping server must refuse clients first, and keep its peers until leadership is
+/// transferred. Peer connections also have a transport of their own.
 /// </remarks>
 internal static class Listeners
 {
@@ -70,7 +70,7 @@ internal static class Listeners
         return app;
     }
 
-    /// <summary>Its connections are outside the budget, so network clients cannot crowd the application out.</summary>
+    /// <summary>Builds a host outside the budget, so that network clients cannot crowd out the application.</summary>
     public static WebApplication BuildInProcess(
         IConnectionListenerFactory transport, EndPoint endpoint, ConnectionBudget budget, ILoggerFactory loggers)
     {
@@ -119,7 +119,7 @@ internal static class Listeners
     }
 
     /// <summary>Where a started host listens, with the ports chosen where the URLs said 0.</summary>
-    /// <param name="among">Only these of the URLs that it was given.</param>
+    /// <param name="among">Restricts the result to these configured URLs.</param>
     public static IReadOnlyList<Uri> UrlsOf(WebApplication app, IReadOnlyList<Uri>? among = null) =>
         app.Services.GetRequiredService<Places>().UrlsOf(among);
 
@@ -195,7 +195,7 @@ internal static class Listeners
         return places;
     }
 
-    /// <summary>No configuration files, no environment, no signals: the caller decides all of these.</summary>
+    /// <summary>Creates a builder that ignores configuration files, the environment and signals.</summary>
     private static WebApplicationBuilder EmptyBuilder(ILoggerFactory loggers)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());

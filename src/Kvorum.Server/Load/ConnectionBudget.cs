@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Holds Kestrel's client connections and buffers within the budget and the limit of open files, and the budget within
+/// Keeps Kestrel's client connections and buffers within the budget and the limit of open files, and the budget within
 /// the heap.
 /// </summary>
 internal sealed class ConnectionBudget
@@ -19,7 +19,7 @@ internal sealed class ConnectionBudget
 
     private static readonly TimeSpan TemporaryTimeMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>A new connection may be a probe, which gives up after a second.</summary>
+    /// <summary>The wait is short because a new connection may be a probe, which times out after a second.</summary>
     private static readonly TimeSpan HistoryWaitMax = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan ResizeInterval = TimeSpan.FromMilliseconds(50);
@@ -87,7 +87,7 @@ internal sealed class ConnectionBudget
 
     public void Configure(Http2Limits limits)
     {
-        // More than the budget admits as watches: at this limit a client would hang instead of seeing an error.
+        // The budget must refuse watches first, because at this limit a client hangs instead of seeing an error.
         var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         limits.MaxStreamsPerConnection =
             (int)Math.Clamp(heapBytes / MemoryCosts.StreamBytes, 100, GrpcLimits.StreamsPerConnectionMax);
@@ -97,13 +97,13 @@ internal sealed class ConnectionBudget
         limits.InitialConnectionWindowSize = (int)Math.Clamp(heapBytes, 1 << 20, 1 << 30);
     }
 
-    /// <summary>Runs in the accept loop. Only a burst is refused here: the pool's limit is lower.</summary>
+    /// <summary>Checks the file descriptors in the accept loop. The pool fills first, except in a burst.</summary>
     public bool AdmitsClient(SafeHandle socket) => Admits(socket, isPeer: false);
 
     public bool AdmitsPeer(SafeHandle socket) => Admits(socket, isPeer: true);
 
     /// <summary>The first middleware of a client connection.</summary>
-    /// <param name="isSecure">Its port accepts TLS.</param>
+    /// <param name="isSecure">Whether the connection's port accepts TLS.</param>
     public ConnectionDelegate Use(ConnectionDelegate next, bool isSecure) => async connection =>
     {
         if (isSecure)
@@ -249,7 +249,7 @@ internal sealed class ConnectionBudget
         node.SharedMemory.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
 
-    /// <summary>The TLS library's buffers are outside the heap, and triple when a connection gets busy.</summary>
+    /// <summary>Closes connections when the container is nearly full. TLS buffers grow outside the heap.</summary>
     private void FitContainer()
     {
         var bytes = _hasTls ? _container.MakeRoom(LentBytes) : 0;
@@ -261,7 +261,7 @@ internal sealed class ConnectionBudget
 
     private static long LastingBytesOf(OpenConnection connection) => connection.IsTemporary ? 0 : connection.HeldBytes;
 
-    /// <summary>Long enough for a probe or an operator's command, or to authenticate and get a lasting place.</summary>
+    /// <summary>Serves a connection long enough for a probe, a command, or a login that makes it lasting.</summary>
     private async Task ServeBrieflyAsync(OpenConnection open, ConnectionDelegate next)
     {
         var lifetime = open.Context.Features.Get<IConnectionLifetimeNotificationFeature>();
@@ -301,7 +301,7 @@ internal sealed class ConnectionBudget
         OnBuffersGrown();
     }
 
-    /// <summary>At once: the thread pool is behind here, and aborting a socket takes no HTTP/2 lock.</summary>
+    /// <summary>Closes connections inline, as the thread pool lags. Aborting a socket takes no HTTP/2 lock.</summary>
     private void OnBuffersGrown()
     {
         if (ExcessBufferBytes > 0)

@@ -17,7 +17,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     private readonly Lock _lock = new();
     private readonly HashSet<OpenConnection> _lasting = [];
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The temporary connections, oldest first.</summary>
     private readonly List<OpenConnection> _temporary = [];
 
     /// <summary>Temporary connections that lost their place. They hold their memory until they have ended.</summary>
@@ -28,7 +28,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     private volatile int _room = int.MaxValue;
     private string _shortage = "";
 
-    /// <summary>Connections beyond <see cref="LastingMax"/> that stay, because they came before it fell.</summary>
+    /// <summary>How many connections may exceed <see cref="LastingMax"/>, because they opened before it fell.</summary>
     private int _tolerated;
 
     /// <summary>How much the pool and the count of connections are above their limits, and their reserves.</summary>
@@ -48,7 +48,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
 
     private int CountMax => Math.Min(_room, countMax);
 
-    /// <summary>Two such reserves are below the limit: for temporary connections, and for users.</summary>
+    /// <summary>The size of each of two reserves: one for temporary connections, and one for users.</summary>
     private int ReserveCount => Math.Max(CountMax / 40, Math.Clamp(CountMax / 16, 1, 8));
 
     private int ExcessCount
@@ -68,7 +68,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         Math.Min(ReserveCount, Math.Max(TemporaryMin, budget.ReserveBytes / MemoryCosts.ConnectionBytes));
 
     /// <summary>
-    /// Follows the room that another resource leaves. When it shrinks, open connections stay as long as half of the
+    /// Sets the limit that another resource imposes. When it shrinks, open connections stay as long as half of the
     /// temporary places remain, so a snapshot's files or a peer's connections close none.
     /// </summary>
     /// <param name="shortage">Names that resource in refusals.</param>
@@ -129,7 +129,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Called once, when the connection has ended.</summary>
+    /// <summary>Releases the place of a connection that has ended. Call it once per connection.</summary>
     public void Remove(OpenConnection connection)
     {
         lock (_lock)
@@ -146,7 +146,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Closes connections to free so much: anonymous ones first, then the largest holder's.</summary>
+    /// <summary>Closes connections to free memory: anonymous ones first, then the largest holder's.</summary>
     /// <param name="bytesOf">What a connection holds of the memory that is short.</param>
     /// <returns>The bytes that it could not free.</returns>
     public long Free(long bytes, Func<OpenConnection, long> bytesOf)
@@ -213,7 +213,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         return displaced;
     }
 
-    /// <summary>One whose user found no room, or else the oldest from the address that has most.</summary>
+    /// <summary>Picks a connection whose user found no room, or else the oldest from the busiest address.</summary>
     /// <remarks>Closing silent connections first would hit root during its TLS handshake.</remarks>
     private OpenConnection LeastDeserving() => _temporary.Find(other => other.Owner.Rank is Rank.User)
         ?? _temporary.GroupBy(other => other.Source).OrderByDescending(source => source.Count()).First().First();
