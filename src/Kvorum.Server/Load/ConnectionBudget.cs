@@ -122,8 +122,7 @@ internal sealed class ConnectionBudget
             return;
         }
 
-        connection.Transport =
-            new GatedInput(connection.Transport, socket, _gate, () => open.IsEvicted, connection.ConnectionClosed);
+        connection.Transport = new GatedInput(connection.Transport, socket, _gate, open.Evicted.Task);
         connection.Features.Set<IMemoryPoolFeature>(buffers);
         connection.Features.Set(open);
         try

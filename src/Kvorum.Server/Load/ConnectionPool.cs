@@ -222,9 +222,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     {
         if (connection is not null)
         {
-            connection.IsEvicted = true;
             budget.CountAbort(MemoryUse.Connections, connection.Owner, connection.Shortage);
             connection.Context.Abort(new ConnectionAbortedException("The node has no room for this connection."));
+            connection.Evicted.TrySetResult();
         }
     }
 }

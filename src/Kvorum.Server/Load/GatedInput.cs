@@ -12,10 +12,8 @@ namespace Kvorum.Server;
 /// part of a frame or a TLS record while it waits for its next turn. The end of the input waits too, because ending a
 /// connection allocates exceptions for all its streams before it frees anything.
 /// </remarks>
-/// <param name="isEvicted">Returns whether the node has closed the connection to free its memory.</param>
-/// <param name="closed">Signals that either side has closed the connection.</param>
-internal sealed class GatedInput(
-    IDuplexPipe transport, Socket socket, ReadGate gate, Func<bool> isEvicted, CancellationToken closed)
+/// <param name="evicted">Completes when the node closes the connection to free its memory, and ends any wait.</param>
+internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate gate, Task evicted)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;
@@ -74,7 +72,7 @@ internal sealed class GatedInput(
             await WaitForTurnAsync(0).ConfigureAwait(false);
         }
 
-        if (isEvicted())
+        if (evicted.IsCompleted)
         {
             // Kestrel would allocate for this input just when memory is shortest.
             _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
@@ -85,14 +83,10 @@ internal sealed class GatedInput(
         return read;
     }
 
-    private async Task WaitForTurnAsync(long bytes)
+    private Task WaitForTurnAsync(long bytes)
     {
         var turn = gate.EnterAsync(bytes);
-        await turn.WaitAsync(closed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!isEvicted())
-        {
-            await turn.ConfigureAwait(false);
-        }
+        return turn.IsCompleted ? turn : Task.WhenAny(turn, evicted);
     }
 
     private int KernelBytes()

@@ -39,8 +39,8 @@ internal sealed class OpenConnection(
     /// <summary>What its end will free, once the node has begun to close it; else 0.</summary>
     public long ClosingBytes { get; set; }
 
-    /// <summary>Whether the pool has closed this connection to make room.</summary>
-    public bool IsEvicted { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    /// <summary>Completes when the pool closes this connection to make room.</summary>
+    public TaskCompletionSource Evicted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public void AddKept(long keptBytes) => Interlocked.Add(ref _keptBytes, keptBytes);
 

@@ -9,10 +9,9 @@ public sealed class ReadGateTests : IDuplexPipe, IDisposable
     private readonly Queue<Action> _turns = new();
     private readonly Pipe _pipe = new();
     private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-    private readonly CancellationTokenSource _closed = new();
+    private readonly TaskCompletionSource _evicted = new();
     private readonly ReadGate _gate;
     private bool _isActive = true;
-    private bool _isEvicted;
 
     public ReadGateTests() => _gate = new ReadGate(() => _isActive, _turns.Enqueue);
 
@@ -78,8 +77,7 @@ public sealed class ReadGateTests : IDuplexPipe, IDisposable
         var input = await ArriveAfterFullTurnAsync();
         var read = input.ReadAsync(Cancel).AsTask();
 
-        _isEvicted = true;
-        await _closed.CancelAsync();
+        _evicted.SetResult();
 
         await Assert.ThrowsAsync<ConnectionAbortedException>(() => read.WaitAsync(Wait.Usual, Cancel));
     }
@@ -88,7 +86,7 @@ public sealed class ReadGateTests : IDuplexPipe, IDisposable
     public async Task The_input_of_a_client_that_has_closed_is_read_in_its_turn()
     {
         var input = await ArriveAfterFullTurnAsync();
-        await _closed.CancelAsync();
+        await _pipe.Writer.CompleteAsync();
         var read = input.ReadAsync(Cancel).AsTask();
         Assert.False(read.IsCompleted);
 
@@ -104,7 +102,7 @@ public sealed class ReadGateTests : IDuplexPipe, IDisposable
     {
         await _gate.EnterAsync(ReadGate.TurnBytes);
         await _pipe.Writer.CompleteAsync(isReset ? new ConnectionResetException("reset") : null);
-        var read = new GatedInput(this, _socket, _gate, () => false, _closed.Token).ReadAsync(Cancel).AsTask();
+        var read = new GatedInput(this, _socket, _gate, _evicted.Task).ReadAsync(Cancel).AsTask();
         Assert.False(read.IsCompleted);
 
         _turns.Dequeue()();
@@ -112,16 +110,12 @@ public sealed class ReadGateTests : IDuplexPipe, IDisposable
         Assert.Equal(isReset, await Record.ExceptionAsync(() => read) is ConnectionResetException);
     }
 
-    public void Dispose()
-    {
-        _socket.Dispose();
-        _closed.Dispose();
-    }
+    public void Dispose() => _socket.Dispose();
 
     private async Task<GatedInput> ArriveAfterFullTurnAsync()
     {
         await _gate.EnterAsync(ReadGate.TurnBytes);
         await _pipe.Writer.WriteAsync(new byte[10], Cancel);
-        return new GatedInput(this, _socket, _gate, () => _isEvicted, _closed.Token);
+        return new GatedInput(this, _socket, _gate, _evicted.Task);
     }
 }
