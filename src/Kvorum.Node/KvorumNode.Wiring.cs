@@ -67,7 +67,7 @@ public sealed partial class KvorumNode
         _logger = logger;
         _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
         _inbox = new ReplicaInbox(options.InboxMax, options.Memory.MessageBytes);
-        Gate = new PeerGate(HelloTo, hello => Judge(hello), OnConnection, OnFrame, _inbox.AddProgress);
+        Gate = NewGate();
 
         _readable = new ReadableEngine(recovery.Machine.Engine)
         {
@@ -240,4 +240,10 @@ public sealed partial class KvorumNode
         new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));
 
     private Completions NewCompletions() => new(_executor, _readable, _time, Metrics);
+
+    private PeerGate NewGate() => new(HelloTo, hello => Judge(hello), OnConnection, OnFrame, _inbox.AddProgress)
+    {
+        Incarnations = () => HelloRule.IncarnationsIn(_ledger.Identity),
+        IsForeign = (hello, incarnations) => _ledger.IsForeign(hello, incarnations),
+    };
 }

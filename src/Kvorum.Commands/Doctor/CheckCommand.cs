@@ -83,7 +83,7 @@ internal static class CheckCommand
             true => "Consistent.",
             false when result.AreNodesEqual => "The nodes are consistent. Mirrors differed and were repaired.",
             false => "NOT CONSISTENT. Keep the differing node's directory for a bug report, and restart the node with "
-                + "an empty one.",
+                + "an empty one and --join.",
             null => "Inconclusive: no difference was found, but not all nodes were compared.",
         });
     }

@@ -12,21 +12,42 @@ namespace Kvorum.Commands.Doctor;
 /// <summary>'kvorum status': every node's own picture of itself, side by side.</summary>
 internal static class StatusCommand
 {
+    /// <summary>The wait before two leaders are checked again. A leadership transfer takes less.</summary>
+    private static readonly TimeSpan SecondSampleDelay = TimeSpan.FromSeconds(1);
+
     public static Command Create()
     {
         var command = new Command(
             "status",
-            "Discover and show all nodes. Exits with 1 if any is unreachable, 4 if all are.");
+            "Discover and show all nodes. Exits with 1 if any is unreachable or two lead, 4 if none responds.");
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var timeout = parsed.GetValue<string?>("--timeout") is null
                 ? DoctorCommand.AnswerMax
                 : cluster.Options.Timeout;
-            var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, timeout, cancel)
-                .ConfigureAwait(false);
-            view = await RelayedStatus.AddAsync(view, cluster, timeout, cancel).ConfigureAwait(false);
+            var first = await SampleAsync().ConfigureAwait(false);
+            var view = first;
+            if (LeaderFindings.TwoLeaders(first.Answered, first.Answered) is not null)
+            {
+                await Task.Delay(SecondSampleDelay, TimeProvider.System, cancel).ConfigureAwait(false);
+                view = await SampleAsync().ConfigureAwait(false);
+            }
+
             Print(parsed.Format(), view);
+            if (LeaderFindings.TwoLeaders(first.Answered, view.Answered) is { } split)
+            {
+                Console.Error.WriteLine($"{split.What} {split.ToDo}");
+                return ExitCode.Failed;
+            }
+
             return CodeOf(view);
+
+            async Task<ClusterView> SampleAsync()
+            {
+                var direct = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, timeout, cancel)
+                    .ConfigureAwait(false);
+                return await RelayedStatus.AddAsync(direct, cluster, timeout, cancel).ConfigureAwait(false);
+            }
         });
     }
 

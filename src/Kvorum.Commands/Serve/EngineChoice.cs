@@ -43,7 +43,7 @@ internal static class EngineChoice
         {
             throw new UsageException(
                 $"--engine: expected 'rocksdb' (the engine of the node in '{dataPath}'), found 'memory'. Omit "
-                + "--engine, or move the directory away so that the node recovers from its peers.");
+                + "--engine, or move the directory away and use --join, so that the node recovers from its peers.");
         }
 
         if (asked is not EngineKind.RocksDb && !isOnDisk)

@@ -35,13 +35,6 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         return (identity.ClusterId, identity.Node.Value);
     }
 
-    /// <summary>The incarnation of a directory whose node has met other members; null for any other.</summary>
-    /// <exception cref="IOException">It is no node's.</exception>
-    internal static ulong? SharedIncarnationOf(string dataPath) =>
-        DataDirectory.ReadIdentity(new FileDisk(), dataPath) is { Peers.Count: > 0 } identity
-            ? identity.Incarnation
-            : null;
-
     /// <summary>Stages the state, unless the node is its cluster's only member.</summary>
     /// <param name="commit">Durably keeps the node from starting as the former member; comes first.</param>
     /// <returns>Whether <see cref="Finish"/> must follow.</returns>
@@ -88,7 +81,8 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     public void Finish(Action emptyEngine)
     {
         using var directory = DataDirectory.Open(
-            _disk, former.DataPath, former.ClusterId, new NodeId(former.Node), newIncarnation: 1, former.OwnerNote);
+            _disk, former.DataPath, former.ClusterId, new NodeId(former.Node), newIncarnation: 1, former.OwnerNote,
+            former.TakeOverLock?.Invoke());
         var snapshots = Path.Combine(_staging, Path.GetFileName(directory.SnapshotPath));
         if (_disk.List(snapshots) is [var snapshot])
         {

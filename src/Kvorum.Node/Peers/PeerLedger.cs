@@ -24,6 +24,7 @@ internal sealed class PeerLedger(
     private ulong[] _reachable = [];
     private ulong _nextIncarnation = newIncarnation;
     private volatile bool _hasLeader;
+    private volatile bool _hasHadLeader;
     private volatile string? _reason;
     private ulong[] _awaited = [];
     private ulong[] _heard = [];
@@ -64,7 +65,11 @@ internal sealed class PeerLedger(
     public bool HasLeader
     {
         get => _hasLeader;
-        set => _hasLeader = value;
+        set
+        {
+            _hasHadLeader |= value;
+            _hasLeader = value;
+        }
     }
 
     /// <summary>
@@ -93,12 +98,12 @@ internal sealed class PeerLedger(
 
     /// <summary>Which of them this directory never met.</summary>
     public static IEnumerable<ulong> Unmet(NodeIdentity identity, IEnumerable<ulong> voters) =>
-        voters.Where(voter => voter != identity.Node.Value && Known(identity, voter) is not { Incarnation: not 0 });
+        voters.Where(voter => voter != identity.Node.Value && HelloRule.RecordOf(identity, voter).Incarnation == 0);
 
     public PeerHello HelloTo(ulong peer)
     {
         var identity = Identity;
-        var known = Known(identity, peer)?.Incarnation ?? 0;
+        var known = HelloRule.RecordOf(identity, peer).Incarnation;
         return new PeerHello(identity.ClusterId, identity.Node.Value, peer, identity.Incarnation, known)
         {
             Promise = Promises.Of(new NodeId(peer), known),
@@ -110,24 +115,51 @@ internal sealed class PeerLedger(
     {
         lock (_lock)
         {
-            if (Refusal(hello) is { } reason)
+            var isFirst = !_heard.Contains(hello.Node);
+            var verdict = CurrentRule().Decide(hello, isFirst);
+            if (RefusalText(verdict, hello) is { } reason)
             {
                 return names.Resolve(reason);
             }
 
-            if (LosePromise(hello) is { } loss)
+            if (isFirst)
             {
-                return loss;
+                _heard = [.. _heard, hello.Node];
+            }
+
+            if (verdict is HelloVerdict.BrokenPromise)
+            {
+                OnBrokenPromise(hello);
+                return "this node lost durable state and reconnects as a new incarnation.";
             }
 
             Remember(hello);
-            if (LearnAboutMyself(hello) is { } replaced)
+            if (verdict is HelloVerdict.DirectoryReplaced)
             {
-                return replaced;
+                // The incarnation changes, because a leader that never met the former directory would trust this one.
+                GiveUpVote(LogOwnReplacement(hello));
+                return "this node's data directory was replaced; it reconnects as a new incarnation.";
+            }
+
+            if (verdict is HelloVerdict.PeerLags)
+            {
+                // Raft goes by the membership, so this node still votes.
+                Explain(LogOwnReplacement(hello));
+                directory.Save(Identity with { MayVote = false });
+                post(new Standing(Identity.Node, MayVote: false, Identity.Incarnation));
             }
 
             StopWaiting();
             return null;
+        }
+    }
+
+    /// <inheritdoc cref="HelloRule.IsForeign"/>
+    public bool IsForeign(PeerHello hello, IReadOnlyList<ulong> peerIncarnations)
+    {
+        lock (_lock)
+        {
+            return CurrentRule().IsForeign(hello, peerIncarnations);
         }
     }
 
@@ -211,14 +243,14 @@ internal sealed class PeerLedger(
         lock (_lock)
         {
             var identity = directory.Identity;
-            var known = Known(identity, peer.Value);
-            var incarnation = lostIncarnation != 0 ? lostIncarnation : known?.Incarnation ?? 0;
+            var known = HelloRule.RecordOf(identity, peer.Value);
+            var incarnation = lostIncarnation != 0 ? lostIncarnation : known.Incarnation;
             if (_membership.Find(peer) is { Incarnation: not 0 } record && record.Incarnation != incarnation)
             {
                 return; // It was promoted with another directory since.
             }
 
-            if (known is not { IsReplaced: true } || known.Value.Incarnation != incarnation)
+            if (!known.IsReplaced || known.Incarnation != incarnation)
             {
                 Save(identity, new PeerIdentity(peer, incarnation, IsReplaced: true));
                 Log.PeerTailLost(logger, names.NameOrId(peer.Value));
@@ -233,38 +265,24 @@ internal sealed class PeerLedger(
             known.Node, MayVote: isKnown && !known.IsReplaced, present, IsVoid: isKnown && known.IsReplaced);
     }
 
-    private string? Refusal(in PeerHello hello)
+    private HelloRule CurrentRule() => new(Identity, _membership, _reachable)
     {
-        var me = directory.Identity;
-        if (hello.ClusterId != me.ClusterId)
-        {
-            return $"wrong cluster: expected {me.ClusterId:x}, found {hello.ClusterId:x}.";
-        }
+        HasLeader = _hasLeader,
+        HasHistory = _hasHadLeader || Found is (Term: > 0, LastIndex: > 0),
+        Found = Found,
+    };
 
-        if (hello.To != me.Node.Value)
-        {
-            return $"it expects node {hello.To:x}, but this is node {me.Node}: check the peer addresses.";
-        }
-
-        if (hello.Node == me.Node.Value)
-        {
-            return $"it claims to be node {me.Node}, which is this node: two nodes share one name.";
-        }
-
-        if (_reachable.Contains(hello.Node))
-        {
-            return null;
-        }
-
-        if (_membership.WasRemoved(new NodeId(hello.Node)))
-        {
-            return $"node {hello.Node:x} {RemovedText}: add it as a new member with an empty data directory (kvorum "
-                + "member add).";
-        }
-
-        // Who hears no leader may have been away while the cluster grew: the stranger may be the leader.
-        return _hasLeader ? $"node {hello.Node:x} is not a member of this cluster." : null;
-    }
+    private string? RefusalText(HelloVerdict verdict, in PeerHello hello) => verdict switch
+    {
+        HelloVerdict.WrongCluster => $"wrong cluster: expected {Identity.ClusterId:x}, found {hello.ClusterId:x}.",
+        HelloVerdict.WrongRecipient =>
+            $"it expects node {hello.To:x}, but this is node {Identity.Node}: check the peer addresses.",
+        HelloVerdict.OwnId => $"it claims to be node {Identity.Node}, which is this node: two nodes share one name.",
+        HelloVerdict.Removed => $"node {hello.Node:x} {RemovedText}: add it as a new member with an empty data "
+            + "directory (kvorum member add).",
+        HelloVerdict.NotAMember => $"node {hello.Node:x} is not a member of this cluster.",
+        _ => null,
+    };
 
     private void Remember(in PeerHello hello)
     {
@@ -283,18 +301,10 @@ internal sealed class PeerLedger(
     {
         var identity = directory.Identity;
         var record = _membership.Find(new NodeId(node));
-        var before = Known(identity, node) ?? new PeerIdentity(new NodeId(node), 0, IsReplaced: false);
-        var known = before;
-        if (known.Incarnation == 0
-            || (record is { Incarnation: not 0 } && record.Incarnation == incarnation && known.Incarnation != incarnation))
+        var before = HelloRule.RecordOf(identity, node);
+        var known = HelloRule.RecordAfter(before, record, incarnation);
+        if (known.IsReplaced && !before.IsReplaced)
         {
-            // First met, or promoted with this directory: from now on this one counts, and no other.
-            known = new PeerIdentity(known.Node, incarnation, IsReplaced: false);
-        }
-        else if (known.Incarnation != incarnation && !known.IsReplaced && record is not { Incarnation: not 0 })
-        {
-            // The first incarnation stays on record: whatever comes later lost what that one promised.
-            known = known with { IsReplaced = true };
             Log.PeerReplaced(
                 logger, names.NameOrId(node), incarnation.ToString("x", null), known.Incarnation.ToString("x", null));
         }
@@ -307,63 +317,24 @@ internal sealed class PeerLedger(
         post(StandingOf(known, incarnation));
     }
 
-    /// <summary>
-    /// A peer may know more of this directory than is in it: then an older copy was put back, or the disk lost what it
-    /// had called written. Only its first words in this process are compared with what was found at the start: later
-    /// ones tell of this process as well.
-    /// </summary>
-    /// <returns>Null, or why every peer must meet this directory anew, under its next incarnation.</returns>
-    private string? LosePromise(in PeerHello hello)
+    private void OnBrokenPromise(in PeerHello hello)
     {
-        if (_heard.Contains(hello.Node))
-        {
-            return null;
-        }
-
-        _heard = [.. _heard, hello.Node];
         var promise = hello.Promise;
-        if (hello.RememberedIncarnation != directory.Identity.Incarnation
-            || !promise.IsBroken(Found.Term, Found.LastIndex))
-        {
-            return null;
-        }
-
         var reason = $"node {hello.Node:x} remembers term {promise.Term} and entries up to "
             + $"{promise.AcknowledgedIndex}, acknowledged in term {promise.AcknowledgedTerm}; found were term "
             + $"{Found.Term} and entries up to {Found.LastIndex}: the disk lost entries, or an older copy of the "
             + "directory was put back.";
         Log.PromiseLost(logger, names.Resolve(reason));
         GiveUpVote(reason);
-        return "this node lost durable state and reconnects as a new incarnation.";
     }
 
-    /// <returns>Null, or why every peer must meet this directory anew, under its next incarnation.</returns>
-    private string? LearnAboutMyself(in PeerHello hello)
+    /// <returns>The reason to store with the loss of the vote.</returns>
+    private string LogOwnReplacement(in PeerHello hello)
     {
-        var identity = directory.Identity;
-        if (hello.RememberedIncarnation == 0 || hello.RememberedIncarnation == identity.Incarnation
-            || !identity.MayVote)
-        {
-            return null;
-        }
-
-        var reason = $"node {hello.Node:x} knows this node with another directory: what that one promised is lost.";
         Log.SelfReplaced(
-            logger, identity.Incarnation.ToString("x", null), hello.RememberedIncarnation.ToString("x", null),
+            logger, Identity.Incarnation.ToString("x", null), hello.RememberedIncarnation.ToString("x", null),
             names.NameOrId(hello.Node));
-        var named = _membership.Find(identity.Node)?.Incarnation ?? 0;
-        if (named != 0 && named == identity.Incarnation)
-        {
-            // The membership names this directory: the core goes by that, and the peer lags behind.
-            Explain(reason);
-            directory.Save(identity with { MayVote = false });
-            post(new Standing(identity.Node, MayVote: false, identity.Incarnation));
-            return null;
-        }
-
-        // Under its next incarnation: a leader that never knew the former directory takes this one for it.
-        GiveUpVote(reason);
-        return "this node's data directory was replaced; it reconnects as a new incarnation.";
+        return $"node {hello.Node:x} knows this node with another directory: what that one promised is lost.";
     }
 
     /// <summary>
@@ -401,18 +372,5 @@ internal sealed class PeerLedger(
     {
         var peers = identity.Peers.Where(other => other.Node != peer.Node).Append(peer).OrderBy(other => other.Node).ToArray();
         directory.Save(identity with { Peers = peers });
-    }
-
-    private static PeerIdentity? Known(NodeIdentity identity, ulong peer)
-    {
-        foreach (var known in identity.Peers)
-        {
-            if (known.Node.Value == peer)
-            {
-                return known;
-            }
-        }
-
-        return null;
     }
 }

@@ -38,6 +38,15 @@ public sealed class PeerGate
         _onProgress = onProgress;
     }
 
+    /// <summary>Returns the incarnations of this directory and of the peers that it has met.</summary>
+    internal Func<IReadOnlyList<ulong>> Incarnations { get; init; } = () => [];
+
+    /// <summary>
+    /// Decides from a peer's hello and incarnations whether its log belongs to another history. A transport that
+    /// carries the incarnations calls it before <see cref="Judge"/>. May block.
+    /// </summary>
+    internal Func<PeerHello, IReadOnlyList<ulong>, bool> IsForeign { get; init; } = (_, _) => false;
+
     /// <summary>The hello to send to <paramref name="peer"/>.</summary>
     public PeerHello HelloTo(ulong peer) => _helloTo(peer);
 
@@ -74,5 +83,9 @@ public sealed class PeerGate
             {
                 _onProgress(peer);
             }
-        });
+        })
+    {
+        Incarnations = Incarnations,
+        IsForeign = IsForeign,
+    };
 }

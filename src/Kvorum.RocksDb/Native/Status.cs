@@ -32,7 +32,7 @@ internal static unsafe class Status
         text.StartsWith("Corruption", StringComparison.Ordinal)
             ? new EngineCorruptException(
                 $"RocksDB found corrupt data in '{path}': {text}. It will not be served. Move the node's data "
-                + "directory away and restart the node to recover from its peers "
+                + "directory away and restart the node with --join to recover from its peers "
                 + $"(docs/guide/operations.md). {WithoutPeers}")
             : new IOException(
                 text.Contains("No space left", StringComparison.Ordinal)

@@ -18,10 +18,16 @@ internal enum IdentityVerdict
     /// <summary>Serve, and report the other node as a finding.</summary>
     Report,
 
+    /// <summary>Keep running, and report that the other members have not been restored yet.</summary>
+    WaitForMembers,
+
+    /// <summary>Keep running, but serve nothing: this cluster of one is a member of a larger cluster.</summary>
+    Pause,
+
     /// <summary>Do not start, or stop: this member runs elsewhere.</summary>
     YieldToDuplicate,
 
-    /// <summary>Do not start, or stop: the cluster whose place this node would take still works.</summary>
+    /// <summary>Do not start: the cluster whose place this node would take still works.</summary>
     YieldToPredecessor,
 
     /// <summary>Stop, and stay stopped: another cluster has replaced this one.</summary>
@@ -43,10 +49,21 @@ internal sealed record OwnIdentity(IdentityPhase Phase, ulong Cluster, ulong Nod
 
     public IReadOnlyList<ulong> Removed { get; init; } = [];
 
-    /// <summary>Its cluster was restored and has never had a leader, so it has taken no write.</summary>
+    /// <summary>Whether its cluster was restored with several members and has never had a leader.</summary>
     public bool IsUnused { get; init; }
 
     public bool IgnoresRunningCluster { get; init; }
+
+    /// <summary>Whether it founded a cluster of one on an empty directory.</summary>
+    public bool IsFounder { get; init; }
+
+    /// <summary>Whether the previous round ended with <see cref="IdentityVerdict.Pause"/>.</summary>
+    public bool IsPaused { get; init; }
+
+    public bool IsAlone => Members is [var only] && only.Node == Node;
+
+    /// <summary>Whether it began empty and never had another member, like a first node whose disk was wiped.</summary>
+    public bool MayPause => IsFounder && IsAlone && Removed.Count == 0 && !IgnoresRunningCluster;
 }
 
 /// <summary>The node that responded at a contact's address.</summary>
@@ -56,6 +73,11 @@ internal sealed record Respondent(Contact Contact, ulong Cluster, ulong Node, ul
     public IReadOnlyList<ServerMember>? Members { get; init; }
 
     public bool HasLeader => Members is not null;
+
+    /// <summary>Its name for messages. A caller is known only by its id until it lists its members.</summary>
+    public string Name => Contact.Reason is ContactReason.Caller
+        ? Members?.FirstOrDefault(member => member.Node == Node)?.Name ?? Contact.Name
+        : Contact.Name;
 }
 
 /// <summary>
@@ -82,6 +104,9 @@ internal static class IdentityRule
 
         /// <summary>Belongs with this node, but runs apart from it.</summary>
         Separate,
+
+        /// <summary>A cluster with this node's cluster id that lists this node, although this node is alone.</summary>
+        LargerCluster,
     }
 
     /// <param name="all">Everybody who responded, including this cluster's members if there is a claim.</param>
@@ -89,11 +114,18 @@ internal static class IdentityRule
         (own.Phase, RelationOf(own, other), other.HasLeader) switch
         {
             (not IdentityPhase.Running, Relation.Duplicate, _) => IdentityVerdict.YieldToDuplicate,
-            (IdentityPhase.FirstStart, Relation.Predecessor, true) =>
-                own.IgnoresRunningCluster ? IdentityVerdict.Report : IdentityVerdict.YieldToPredecessor,
+            (IdentityPhase.FirstStart, Relation.Predecessor, true) when own.IgnoresRunningCluster =>
+                IdentityVerdict.Report,
+            (IdentityPhase.FirstStart, _, _) when own.IgnoresRunningCluster || own.IsUnused => IdentityVerdict.Serve,
+            (IdentityPhase.FirstStart, Relation.Predecessor, true) => IdentityVerdict.YieldToPredecessor,
+
+            // An election in the other cluster must not end a refusal that a supervisor keeps retrying.
+            (IdentityPhase.FirstStart, _, false) when own.Process.SplitClusters.Contains(other.Cluster) =>
+                IdentityVerdict.YieldToPredecessor,
             (not IdentityPhase.Running, _, _) => IdentityVerdict.Serve,
             (_, Relation.Predecessor, true) when own is { IsUnused: true, IgnoresRunningCluster: false } =>
-                IdentityVerdict.YieldToPredecessor,
+                IdentityVerdict.WaitForMembers,
+            (_, Relation.LargerCluster, _) => own.MayPause ? IdentityVerdict.Pause : IdentityVerdict.Report,
             (_, Relation.Duplicate, true) when !own.HasLeader => IdentityVerdict.YieldToDuplicate,
             (_, Relation.Duplicate, _) => IdentityVerdict.Report,
             (_, Relation.Successor, true) when !HasKeptWorking(own, other, all) => IdentityVerdict.YieldToSuccessor,
@@ -108,6 +140,28 @@ internal static class IdentityRule
         IdentityPhase.FirstStart => other.Cluster != own.Cluster,
         _ => other.Cluster != own.Cluster || RelationOf(own, other) is Relation.Duplicate or Relation.Separate,
     };
+
+    /// <summary>Returns the addresses that a running node asks in one round.</summary>
+    /// <param name="refusals">The contacts that handshakes have produced since the previous round.</param>
+    public static IEnumerable<Contact> ContactsOf(
+        OwnIdentity own, ServerOptions options, MemberNote note, IReadOnlyList<Contact> refusals)
+    {
+        // A copy at an address of its own has nothing to do with its source.
+        var former = note.FormerMembers ?? [];
+        var isInPlace = former.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, own.Address));
+        var absent = options.InitialCluster.Where(one => IsAbsent(one.PeerUrl))
+            .Select(one => new ServerMember(
+                one.Name, ServerIdentity.NodeId(options.InitialClusterToken, one.Name), one.PeerUrl))
+            .Concat(former.Where(one => isInPlace && IsAbsent(one.PeerUrl)));
+        var peers = refusals.Any(refusal => refusal.Claim is not null)
+            ? own.Members.Where(member => member.Node != note.Node)
+            : [];
+        return refusals.Concat(Contact.Of(ContactReason.Member, peers))
+            .Concat(Contact.Of(ContactReason.Expected, absent));
+
+        bool IsAbsent(Uri? url) => !MemberUrl.IsSameAddress(url, own.Address)
+            && !own.Members.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, url));
+    }
 
     /// <summary>
     /// Members that return have a leader too, but none of them has worked since its start. A member that has worked
@@ -139,16 +193,35 @@ internal static class IdentityRule
 
         return contact.Reason switch
         {
-            _ when other.Node != own.Node =>
-                contact.Reason is ContactReason.Removal || own.Removed.Contains(other.Node)
-                    ? Relation.Separate
-                    : Relation.Peer,
+            _ when other.Node != own.Node => RelationWithinClusterId(own, other),
             ContactReason.OwnAddress => Relation.Duplicate,
 
             // Unrelated clusters with equal settings have equal ids, but not equal incarnations.
             ContactReason.LastAddress when other.Incarnation == own.Incarnation => Relation.Duplicate,
             ContactReason.Duplicate when other.Process.Id != own.Process.Id => Relation.Duplicate,
             _ => Relation.Unrelated,
+        };
+    }
+
+    /// <summary>Classifies another node with this cluster's id, which equal settings give to any cluster.</summary>
+    private static Relation RelationWithinClusterId(OwnIdentity own, Respondent other)
+    {
+        var members = other.Members ?? [];
+        var listsOwnId = members.Any(member => member.Node == own.Node);
+        var listsOwnAddress = members.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, own.Address));
+        return other.Contact.Reason switch
+        {
+            _ when own.Removed.Contains(other.Node) => Relation.Separate,
+            ContactReason.Removal => Relation.Separate,
+            ContactReason.ForeignDirectory => own.HasLeader ? Relation.Separate : Relation.Unrelated,
+
+            // A member that lags also refuses a new member, but its linearizable read lists that member.
+            ContactReason.Stranger when own.HasLeader && !listsOwnId => Relation.Separate,
+
+            // A pause lasts while any member responds, so that an election among them does not end it.
+            ContactReason.Caller when own.IsAlone =>
+                own.IsPaused || listsOwnId || listsOwnAddress ? Relation.LargerCluster : Relation.Separate,
+            _ => Relation.Peer,
         };
     }
 }

@@ -21,7 +21,11 @@ internal sealed class IdentityWatch(
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     private readonly Uri _address = MemberUrl.OwnPeerUrl(context.Options);
+    private readonly IdentityFindings _texts = new(context.Options, note);
     private volatile Finding[] _findings = [];
+
+    /// <summary>The members of the larger cluster for which this node is paused; empty if it is not paused.</summary>
+    private Contact[] _pausedFor = [];
 
     /// <summary>Thread-safe.</summary>
     public IReadOnlyList<Finding> Findings => _findings;
@@ -32,16 +36,23 @@ internal sealed class IdentityWatch(
         + "use an empty data directory, another --name and --join. To make a separate cluster of a copied directory, "
         + "use --force-new-cluster and another peer URL.";
 
-    public static string PredecessorText(ServerOptions options, Respondent running, bool isForced) =>
-        $"Cluster {running.Cluster:x16} still has a leader, as {running.Contact.Name} at {running.Contact.Url} "
-        + $"reports, and it has a member at this node's address. {(isForced ? "Forcing" : "Starting from a backup")} "
+    public static string PredecessorText(ServerOptions options, MemberNote note, Respondent running, bool isForced) =>
+        (running.HasLeader
+            ? $"Cluster {running.Cluster:x16} still has a leader, as {running.Name} at {running.Contact.Url} reports, "
+                + "and it has a member at this node's address. "
+            : $"Cluster {running.Cluster:x16} had a leader when this start was first refused, and {running.Name} at "
+                + $"{running.Contact.Url} still runs in it. ")
+        + (isForced ? "Forcing " : "Starting from a backup ")
         + "would make this node a second cluster. To rejoin the running one, "
         + (isForced
             ? "start this node without --force-new-cluster. "
             : $"move {TypedText.Quote(options.DataPath)} away, and start this node with the cluster's "
                 + "--initial-cluster and --initial-cluster-state existing. ")
         + $"To replace it, stop all its members and delete {SplitRecord.FileName} in this node's data directory. "
-        + "To run beside it, add --ignore-running-cluster.";
+        + (ReplacementClaim.IsWithheld(note, options, note.Members.Count)
+            ? "Then start this node with --ignore-running-cluster, because its --initial-cluster lists them. To run "
+                + "beside them, only add that flag."
+            : "To run beside it, add --ignore-running-cluster.");
 
     /// <summary>Call it before the node serves.</summary>
     public void Start(JobRunner jobs)
@@ -56,7 +67,8 @@ internal sealed class IdentityWatch(
         while (true)
         {
             var (refusals, isSuspended, news) = exchange.TakeRefusals();
-            var all = await IdentityProbe.AskAsync(Own(), ContactsOf(refusals), tls, stop).ConfigureAwait(false);
+            var contacts = IdentityRule.ContactsOf(Own(), context.Options, note, [.. _pausedFor, .. refusals]);
+            var all = await IdentityProbe.AskAsync(Own(), contacts, tls, stop).ConfigureAwait(false);
             stop.ThrowIfCancellationRequested();
             var own = Own();
             var verdicts = all.ToLookup(other => IdentityRule.Decide(own, other, all));
@@ -66,10 +78,17 @@ internal sealed class IdentityWatch(
             }
 
             var reported = verdicts[IdentityVerdict.Report];
-            Finding[] found = [.. reported.Select(FindingOf).Concat(Called(exchange.TakeForeignCaller()))];
+            Finding[] found = [.. reported.Select(_texts.Split), .. ForeignNodes(refusals, own)];
             rounds = found.DistinctBy(finding => finding.Key)
                 .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
-            _findings = [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)];
+            var larger = verdicts[IdentityVerdict.Pause].FirstOrDefault();
+            PauseFor(larger);
+            _findings = (larger, verdicts[IdentityVerdict.WaitForMembers].FirstOrDefault()) switch
+            {
+                ({ } member, _) => [_texts.Paused(member)],
+                (_, { } running) => [_texts.RestoreWaits(running)],
+                _ => [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)],
+            };
             if (isSuspended)
             {
                 exchange.Resume();
@@ -98,26 +117,34 @@ internal sealed class IdentityWatch(
             Removed = status.RemovedMembers,
             IsUnused = note.Snapshot is not null && status is { LastLogTerm: 0, Members.Count: > 1 },
             IgnoresRunningCluster = context.Options.IgnoresRunningCluster,
+            IsFounder = note.IsFounder(),
+            IsPaused = _pausedFor.Length > 0,
         };
     }
 
-    private IEnumerable<Contact> ContactsOf(Contact[] refusals)
+    /// <summary>Begins, continues or ends a pause.</summary>
+    /// <param name="larger">A member of the larger cluster that lists this node; null if none has responded.</param>
+    private void PauseFor(Respondent? larger)
     {
-        var (options, members) = (context.Options, Own().Members);
+        var isPaused = _pausedFor.Length > 0;
+        if (larger is null && isPaused)
+        {
+            _pausedFor = [];
+            context.Gate.Suspend(false);
+        }
+        else if (larger is { Members: { } members } && !isPaused)
+        {
+            _pausedFor = [.. Contact.Of(ContactReason.Caller, members), larger.Contact];
+            context.Gate.Suspend(true);
+        }
+    }
 
-        // A copy at an address of its own has nothing to do with its source.
-        var former = note.FormerMembers ?? [];
-        var absent = options.InitialCluster
-            .Select(one => new ServerMember(
-                one.Name, ServerIdentity.NodeId(options.InitialClusterToken, one.Name), one.PeerUrl))
-            .Concat(former.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, _address)) ? former : [])
-            .Where(one => !members.Select(member => member.PeerUrl).Append(_address)
-                .Any(url => MemberUrl.IsSameAddress(url, one.PeerUrl)));
-        var peers = refusals.Any(refusal => refusal.Claim is not null)
-            ? members.Where(member => member.Node != note.Node)
-            : [];
-        return refusals.Concat(Contact.Of(ContactReason.Member, peers))
-            .Concat(Contact.Of(ContactReason.Expected, absent));
+    private IEnumerable<Finding> ForeignNodes(Contact[] refusals, OwnIdentity own)
+    {
+        var directories = refusals.Where(refusal => refusal.Reason is ContactReason.ForeignDirectory)
+            .Select(refusal => _texts.ForeignDirectory(refusal.Name, own.HasLeader));
+        var caller = exchange.TakeForeignCaller();
+        return caller is { } cluster ? directories.Append(_texts.ForeignCaller(cluster)) : directories;
     }
 
     private bool TryYield(ILookup<IdentityVerdict, Respondent> verdicts)
@@ -133,13 +160,6 @@ internal sealed class IdentityWatch(
         {
             context.Gate.Close("it is a copy of a running member");
             end(DuplicateText(note, duplicate.Contact.Url));
-            return true;
-        }
-
-        if (verdicts[IdentityVerdict.YieldToPredecessor].FirstOrDefault() is { } running)
-        {
-            context.Gate.Close("its former cluster still works");
-            end(PredecessorText(context.Options, running, isForced: false));
             return true;
         }
 
@@ -166,35 +186,4 @@ internal sealed class IdentityWatch(
             return $"{message} Do not start it again as it is: {ReplacedFileName} could not be written ({e.Message}).";
         }
     }
-
-    private Finding FindingOf(Respondent other)
-    {
-        var (name, url) = (other.Contact.Name, other.Contact.Url);
-        var finding = other.Contact.Reason is ContactReason.Duplicate && other.Cluster == note.ClusterId
-            ? new Finding(
-                Severity.Broken, "duplicate-member", $"{name} runs twice: at {_address} and at {url}.",
-                "Stop one of them, and keep its data directory. If both have a leader, the cluster has split: first "
-                + "save a backup from each with 'kvorum snapshot save'.")
-            : new Finding(
-                Severity.Broken, "split-cluster",
-                $"{name} at {url}, a present, former or configured member, takes writes in a separate cluster: "
-                + $"{other.Cluster:x16}.",
-                "Each side may hold writes that the other lacks, so first save a backup of each with 'kvorum snapshot "
-                + "save'. Then stop one side, move its data directories away, and add its nodes to the other with "
-                + "--join in place of --initial-cluster. If they are meant to be separate, correct --initial-cluster.");
-        return finding with { Nodes = [name] };
-    }
-
-    private Finding[] Called(ulong? cluster) => cluster is null ? [] :
-    [
-        new Finding(
-            Severity.Weak, "foreign-peer",
-            $"A node of another cluster, {cluster:x16}, keeps calling {note.Name} as one of its members.",
-            "The log names its address. If both clusters have taken writes, first save a backup of each. Decide which "
-            + "one you keep. Then move the data directories of the other's nodes away, and start them with the "
-            + "--initial-cluster of the one that you keep and --initial-cluster-state existing.")
-        {
-            Nodes = [note.Name],
-        },
-    ];
 }

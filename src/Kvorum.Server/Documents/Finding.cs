@@ -28,6 +28,8 @@ internal sealed record Finding(Severity Severity, string Code, string What, stri
     public const string RequestsFailing = "requests-failing";
     public const string LargeWritesFailing = "large-writes-failing";
     public const string VoterUnavailable = "voter-unavailable";
+    public const string MustJoin = "must-join";
+    public const string ForeignDirectory = "foreign-directory";
 
     /// <summary>Names of the nodes it is about; empty for the cluster as a whole.</summary>
     public IReadOnlyList<string> Nodes { get; init; } = [];

@@ -20,6 +20,9 @@ internal sealed record MemberNote(
 {
     public const string FileName = DataPathCheck.MemberFileName;
 
+    /// <summary>Begins <see cref="Snapshot"/> in a cluster that was made by --force-new-cluster.</summary>
+    public const string ForcedPrefix = "forced-";
+
     private const int FormerMembersMax = 64;
 
     /// <summary>
@@ -99,8 +102,8 @@ internal sealed record MemberNote(
         {
             throw new IOException(
                 $"{Path.Combine(dataPath, FileName)}: cannot read the node's identity ({error.Message}). Restore the "
-                + "file or, if other members have the data, move the directory away and start the node with the same "
-                + "settings. Without them or a backup, use 'kvorum snapshot salvage'.",
+                + "file or, if other members have the data, move the directory away and start the node with --join URL "
+                + "in place of --initial-cluster. Without them or a backup, use 'kvorum snapshot salvage'.",
                 error);
         }
     }
@@ -108,6 +111,11 @@ internal sealed record MemberNote(
     /// <param name="members">Those of the latest cluster first.</param>
     public MemberNote WithFormerMembers(IEnumerable<ServerMember> members) =>
         this with { FormerMembers = [.. members.Distinct().Take(FormerMembersMax)] };
+
+    public bool IsForced() => Snapshot?.StartsWith(ForcedPrefix, StringComparison.Ordinal) == true;
+
+    /// <summary>Whether the node began as a cluster of one, with an empty store.</summary>
+    public bool IsFounder() => this is { Snapshot: null, IsJoined: false, Members.Count: 1 };
 
     public void Save(string dataPath) =>
         DirectoryNote.Save(dataPath, FileName, ServerJson.ToBytes(this, isIndented: true));

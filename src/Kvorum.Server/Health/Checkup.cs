@@ -54,6 +54,9 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
 
     public IEnumerable<NodeCheckup> Answered => Nodes.Where(node => node.HasAnswered);
 
+    /// <summary>Whether no node that responds has ever had a leader, as in a new or restored cluster.</summary>
+    public bool IsForming => Answered.All(node => node.Now is { Leader: null, LastLogTerm: 0 });
+
     public ulong CommitIndex => Answered.Select(node => node.Now.CommitIndex).DefaultIfEmpty().Max();
 
     /// <summary>The membership's word on a node; null when it has none.</summary>

@@ -45,6 +45,13 @@ internal static class Diagnosis
             ];
         }
 
+        var before = checkup.Answered.Select(node => node.Before).OfType<NodeReport>();
+        if (LeaderFindings.TwoLeaders(before, checkup.Answered.Select(node => node.Now)) is { } split)
+        {
+            // The other rules assume one membership and one log.
+            return Merge([split], checkup.Answered.Select(node => node.Now));
+        }
+
         Finding[] observed =
         [
             .. QuorumFindings.Of(checkup)
@@ -91,5 +98,6 @@ internal static class Diagnosis
             && cause.Code is "archive-failed" or "archive-lag" or "archive-partial")
         || (cause.Code is "node-down" or "not-reached" or "node-stopped" or "no-link" or "no-leader-heard"
             or "disk-full" or "disk-hung" or "far-behind" or "apply-stalled" or "replica-stalled"
+                or Finding.MustJoin or Finding.ForeignDirectory
             && cause.Nodes.Intersect(symptom.Nodes).Any());
 }

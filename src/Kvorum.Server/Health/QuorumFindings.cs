@@ -98,6 +98,12 @@ internal static class QuorumFindings
     {
         string[] down =
             [.. missing.Where(node => !node.HasAnswered || node.Now.State == "Stopped").Select(node => node.Name)];
+        if (checkup.IsForming && missing.Any(node => node is { HasAnswered: false, Now.Endpoint: null }))
+        {
+            return $"Start {string.Join(", ", down)}: a node with a new directory waits for all initial members. If "
+                + "they are running, the logs say why they cannot connect, such as a wrong certificate or peer URL.";
+        }
+
         if (down.Length > 0)
         {
             var names = (needed < down.Length ? $"{needed} of " : "") + string.Join(", ", down);
@@ -152,8 +158,8 @@ internal static class QuorumFindings
             $"{Where(node)} does not respond: {node.Now.Problem}. {rest}.",
             isVoter
                 ? "Restart it with the same data directory; if it refuses, do what its log says. If its data is lost, "
-                    + "start it with an empty directory. If its machine is permanently lost, run 'kvorum member "
-                    + $"replace {node.Name} NEW --peer-url URL'."
+                    + "start it with an empty directory and --join URL in place of --initial-cluster. If its machine "
+                    + $"is permanently lost, run 'kvorum member replace {node.Name} NEW --peer-url URL'."
                 : $"Start it, or remove it with 'kvorum member remove {node.Name}'.")
         {
             Nodes = [node.Name],

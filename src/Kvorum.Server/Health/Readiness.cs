@@ -114,9 +114,9 @@ internal sealed class Readiness(ServerContext context)
 
     private async Task<string?> ReadAsync(Consistency consistency, CancellationToken cancel)
     {
-        if (consistency is Consistency.Local && context.Gate.IsOutdated)
+        if (consistency is Consistency.Local && (context.Gate.IsOutdated || context.Gate.IsSuspended))
         {
-            return null; // It waits for a leader, and another restart would not help.
+            return null; // The node waits for a leader or an operator, and a restart would not help.
         }
 
         try

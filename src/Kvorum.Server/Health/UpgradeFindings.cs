@@ -19,7 +19,7 @@ internal static class UpgradeFindings
                 Nodes = old,
             };
         }
-        else if (nodes.Any(node => node.SupportedVersion > required))
+        else if (!checkup.IsForming && nodes.Any(node => node.SupportedVersion > required))
         {
             yield return new Finding(
                 Severity.Advice, "upgrade-not-finalized", $"The upgrade is not finalized. {Summary(nodes)}",

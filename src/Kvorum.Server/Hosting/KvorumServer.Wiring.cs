@@ -58,17 +58,13 @@ public sealed partial class KvorumServer
         Listeners.RequireFree("listen-peer-urls", options.ListenPeerUrls);
 
         using var held = new StartLock(options.DataPath);
-        if (DirectoryState.Read(options.DataPath).HasIdentity)
-        {
-            held.Take(); // A new directory is locked later, so that a refused join leaves nothing behind.
-        }
-
+        var state = NodeStart.LockAndRead(options, held);
         var tls = new ServerTls(options, logger, jobs.ClockFor(Job.CertificateReload));
         var start = new NodeStart(options, held, tls, logger, time);
         try
         {
             var audit = AuditLog.Open(options.Auth, jobs, logger, time);
-            var note = await start.RunAsync(cancel).ConfigureAwait(false);
+            var note = await start.RunAsync(state, cancel).ConfigureAwait(false);
             var server = await StartAsync(options, note, held, audit, tls, jobs, loggers, time, cancel)
                 .ConfigureAwait(false);
             server._walLock = start.WalLock;
@@ -120,6 +116,7 @@ public sealed partial class KvorumServer
         var server = new KvorumServer(host, context, sources, selfCheck, clients, watch, tls, loggers);
         try
         {
+            NodeStart.Complete(options, note, host.Node.Status.Members.Count, logger);
             host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             host.AdmitsPeer = context.Connections.AdmitsPeer;
             await host.ListenAsync(cancel).ConfigureAwait(false);

@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// </summary>
 /// <remarks>
 /// A node only believes the response to its own call. So the sender has passed the same check of its certificate as a
-/// member, and nothing that a node merely receives can stop it.
+/// member. An incoming call can at most make this node call back.
 /// </remarks>
 internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
 {
@@ -19,6 +19,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
 
     private readonly Lock _lock = new();
     private readonly ulong _process = Math.Max(1, (ulong)Random.Shared.NextInt64());
+    private readonly SplitRecord _splits = new(options.DataPath);
 
     /// <summary>The latest refusal by each member, since they were last taken.</summary>
     private readonly Dictionary<ulong, Contact> _refusals = [];
@@ -28,7 +29,6 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
     private bool _wasSuspended;
     private volatile bool _isSuspended;
     private volatile bool _hasWorked;
-    private volatile ulong[] _splitClusters = SplitRecord.Read(options.DataPath);
     private ulong _foreignCluster;
 
     /// <summary>Completes with the name of a peer whose first response says that this node was removed.</summary>
@@ -40,7 +40,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
     /// <summary>Whether a first dial of every member has ended.</summary>
     public Func<bool> HasDialledAll { get; set; } = () => false;
 
-    public ProcessLine Line => new(_process, Observe(Status()), _splitClusters);
+    public ProcessLine Line => new(_process, Observe(Status()), _splits.Clusters);
+
+    public Uri PeerUrl { get; } = MemberUrl.OwnPeerUrl(options);
 
     /// <summary>The reason without the lines for programs.</summary>
     public static string TextOf(string reason) => reason.Split('\n')[0];
@@ -69,10 +71,31 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
         Volatile.Write(ref _foreignCluster, caller.ClusterId);
 
         // A cluster that has never had a leader has replaced nothing.
-        return Status() is { LastLogTerm: > 0 } && !_splitClusters.Contains(caller.ClusterId)
-            && ReplacementClaim.Of(note, MemberUrl.OwnPeerUrl(options), caller.To) is { } claim
+        return Status() is { LastLogTerm: > 0 } status && !_splits.Clusters.Contains(caller.ClusterId)
+            && !ReplacementClaim.IsWithheld(note, options, status.Members.Count)
+            && ReplacementClaim.Of(note, PeerUrl, caller.To) is { } claim
                 ? (claim.Verdict, claim.ToReason(caller.ClusterId, note.Created ?? DateTimeOffset.UnixEpoch))
                 : null;
+    }
+
+    /// <summary>Has a stranger with this cluster's id called back, if this node is its cluster's only member.</summary>
+    public void OnCallerRefused(in HeardSpeaker caller, PeerVerdict verdict)
+    {
+        var node = caller.Hello.Node;
+        if (Contact.ReasonFor(verdict) is null || Status() is not { Members: [var only] } status
+            || only.Node != note.Node || status.RemovedMembers.Contains(node))
+        {
+            return;
+        }
+
+        Volatile.Write(ref _foreignCluster, caller.Hello.ClusterId);
+
+        // A node with peer TLS does not believe a response in clear text.
+        if (caller.Directory.PeerUrl is { } url && (url.Scheme, PeerUrl.Scheme) is not ("http", "https"))
+        {
+            var name = node.ToString("x16", null);
+            Add(new ServerMember(name, node, url), new Contact(ContactReason.Caller, name, node, url));
+        }
     }
 
     /// <summary>Notes the refusal of a dial to the URL that the membership lists.</summary>
@@ -105,6 +128,10 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
                     Removal.TrySetResult(peer.Name);
                 }
 
+                break;
+            case var verdict when Contact.ReasonFor(verdict) is { } cause
+                && status?.RemovedMembers.Contains(peer.Node) != true:
+                Add(peer, contact with { Reason = cause });
                 break;
         }
     }
@@ -139,23 +166,20 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
         }
     }
 
-    /// <summary>One caller at a time.</summary>
-    /// <exception cref="IOException">It holds only until the next start.</exception>
-    public void RecordSplit(ulong cluster)
-    {
-        if (!_splitClusters.Contains(cluster))
-        {
-            _splitClusters = [.. _splitClusters.Append(cluster).TakeLast(SplitRecord.ClustersMax)];
-            SplitRecord.Save(options.DataPath, _splitClusters);
-        }
-    }
+    /// <inheritdoc cref="SplitRecord.Add"/>
+    public void RecordSplit(ulong cluster) => _splits.Add(cluster);
 
     private void Add(ServerMember peer, Contact contact)
     {
         var isInDoubt = contact.Claim is { } claim && (claim.IsProven || claim.Name == peer.Name)
-            && !Observe(Status()) && !_splitClusters.Contains(claim.Cluster);
+            && !Observe(Status()) && !_splits.Clusters.Contains(claim.Cluster);
         lock (_lock)
         {
+            if (contact.Reason is ContactReason.Caller && _refusals.Count >= PeerLimits.GuestsMax)
+            {
+                return;
+            }
+
             _refusals[peer.Node] = contact;
             if (isInDoubt && !_wasSuspended)
             {

@@ -6,7 +6,7 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>The peer was reached and said no, or was not who it should be.</summary>
-/// <param name="verdict">What the peer said; null when it was this node that refused.</param>
+/// <param name="verdict">The peer's verdict; null if this node refused a peer that is not foreign.</param>
 internal sealed class PeerRefusedException(string message, PeerVerdict? verdict = null) : Exception(message)
 {
     public PeerVerdict? Verdict { get; } = verdict;
@@ -97,6 +97,11 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
         {
             throw new PeerRefusedException(
                 $"another node responded: expected {peer.Name} (id {peer.Node:x16}), found id {heard.Hello.Node:x16}");
+        }
+
+        if (await Task.Run(() => gate.IsForeign(heard.Hello, heard.Directory.Incarnations)).ConfigureAwait(false))
+        {
+            throw new PeerRefusedException($"this node refused it: {PeerHandshake.ForeignText}", PeerVerdict.Foreign);
         }
 
         // The gate may write to disk, so it gets a thread of its own for the moment.

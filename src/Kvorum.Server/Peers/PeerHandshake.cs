@@ -16,6 +16,8 @@ internal readonly record struct HeardSpeaker(
 
     public ProcessLine Process { get; init; } = ProcessLine.None;
 
+    public DirectoryLine Directory { get; init; } = DirectoryLine.None;
+
     public static HeardSpeaker Failed(string error, PeerVerdict verdict, bool isPeer) =>
         new(default, "", error, verdict, isPeer);
 }
@@ -23,6 +25,10 @@ internal readonly record struct HeardSpeaker(
 /// <summary>Reading and examining hellos; the same on both ends.</summary>
 internal static class PeerHandshake
 {
+    /// <summary>The reason of <see cref="PeerVerdict.Foreign"/>.</summary>
+    public const string ForeignText =
+        "the two data directories belong to different clusters that were created with the same settings";
+
     /// <summary>
     /// What somebody says who is no node yet and asks who is there: zeros. The answer is an introduction.
     /// </summary>
@@ -51,12 +57,15 @@ internal static class PeerHandshake
         }
 
         var isReverse = clientUrls.EndsWith(PeerWire.ReverseLine, StringComparison.Ordinal);
-        var (text, process) = ProcessLine.Split(isReverse ? clientUrls[..^PeerWire.ReverseLine.Length] : clientUrls);
+        var lines = isReverse ? clientUrls[..^PeerWire.ReverseLine.Length] : clientUrls;
+        var (beforeDirectory, directory) = DirectoryLine.Split(lines);
+        var (text, process) = ProcessLine.Split(beforeDirectory);
         var (urls, versions) = VersionLine.Split(text);
         return new HeardSpeaker(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true)
         {
             IsReverse = isReverse,
             Process = process,
+            Directory = directory,
         };
     }
 
@@ -99,7 +108,10 @@ internal static class PeerHandshake
 
         if (hello.Node == own.Node)
         {
-            return (PeerVerdict.OwnId, $"the peer has this node's own id {own.Node:x16}");
+            return (PeerVerdict.OwnId, hello.To == own.Node
+                ? $"the peer has this node's own id {own.Node:x16}"
+                : $"the peer URL of member {hello.To:x16} leads to this node itself, which is expected while this node "
+                    + "replaces that member");
         }
 
         return hello.To == own.Node

@@ -71,8 +71,9 @@ internal sealed class PeerTransport : ITransport
     public bool HasDialledAll => _links.Values.All(link => link.WasDialled);
 
     /// <summary>This node's half of a handshake.</summary>
-    public byte[] SpeakerTo(PeerGate gate, ulong peer, bool isReverse = false) =>
-        PeerWire.EncodeSpeaker(gate.HelloTo(peer), _clientUrls, isReverse, _options.Identity?.Line);
+    public byte[] SpeakerTo(PeerGate gate, ulong peer, bool isReverse = false) => PeerWire.EncodeSpeaker(
+        gate.HelloTo(peer), _clientUrls, isReverse, _options.Identity?.Line,
+        _options.Identity is { } identity ? new DirectoryLine(identity.PeerUrl, gate.Incarnations()) : null);
 
     /// <summary>The client URLs in the peer's last handshake; empty before the first.</summary>
     public IReadOnlyList<string> ClientUrlsOf(ulong peer) =>
@@ -234,6 +235,7 @@ internal sealed class PeerTransport : ITransport
             var (verdict, reason) = await JudgeAsync(heard).ConfigureAwait(false);
             if (verdict is not PeerVerdict.Welcome)
             {
+                _options.Identity?.OnCallerRefused(heard, verdict);
                 LogRefusal(from, heard.Error is null ? heard.Hello.Node : null, IdentityExchange.TextOf(reason));
                 if (heard.IsPeer)
                 {
@@ -345,6 +347,11 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.Duplicate,
                 $"another process of node {link.Peer.Name} is still connected at {url}"
                 + IdentityExchange.DuplicateMarker + MemberUrl.Stored(url));
+        }
+
+        if (await Task.Run(() => gate.IsForeign(heard.Hello, heard.Directory.Incarnations)).ConfigureAwait(false))
+        {
+            return (PeerVerdict.Foreign, PeerHandshake.ForeignText);
         }
 
         // The gate may write to disk, so it gets a thread of its own for the moment.

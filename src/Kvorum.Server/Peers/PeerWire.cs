@@ -23,6 +23,7 @@ internal enum PeerVerdict : byte
     Http = 10,
     Replaced = 11,
     Duplicate = 12,
+    Foreign = 13,
 }
 
 /// <summary>
@@ -50,9 +51,10 @@ internal static class PeerWire
     /// <summary>A hello and the speaker's client URLs.</summary>
     /// <param name="isReverse">Adds <see cref="ReverseLine"/>.</param>
     public static byte[] EncodeSpeaker(
-        in PeerHello hello, string clientUrls, bool isReverse = false, ProcessLine? process = null)
+        in PeerHello hello, string clientUrls, bool isReverse = false, ProcessLine? process = null,
+        DirectoryLine? directory = null)
     {
-        var lastLines = process?.Text + (isReverse ? ReverseLine : "");
+        var lastLines = process?.Text + directory?.Text + (isReverse ? ReverseLine : "");
         var text = EncodeText(VersionLine.Append(clientUrls, hello.Versions, lastLines));
         var bytes = new byte[PeerHello.Bytes + text.Length];
         hello.Encode(bytes);

@@ -35,6 +35,15 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
         return note.Snapshot is null ? null : new(note.ClusterId, note.Name, isProven, urls);
     }
 
+    /// <summary>
+    /// Whether a node makes no claim because it was restored as the only member, while its settings list others. That
+    /// may be a mistaken attempt to bring back one lost member, which must not stop the intact majority.
+    /// </summary>
+    /// <param name="memberCount">The present size of the node's cluster.</param>
+    public static bool IsWithheld(MemberNote note, ServerOptions options, int memberCount) =>
+        note is { Snapshot: not null, Members.Count: 1 } && !note.IsForced() && memberCount == 1
+        && options is { InitialCluster.Count: > 1, IgnoresRunningCluster: false };
+
     /// <returns>Null if the reason holds no valid claim.</returns>
     public static ReplacementClaim? Parse(string reason)
     {

@@ -118,6 +118,8 @@ internal sealed class RequestGate
     /// <summary>Null for a stand-in.</summary>
     public KvorumNode? LocalNode => _node as KvorumNode;
 
+    public bool IsSuspended => _isSuspended;
+
     public IKvorum RunningNode => _closedBecause is { } reason ? throw new NodeStoppedException(reason)
         : _isSuspended ? throw new NoLeaderException()
         : _node;

@@ -38,6 +38,10 @@ internal enum StartCase
 /// <param name="HasIdentity">A node has opened the directory. A new volume has other files, such as lost+found.</param>
 internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
 {
+    /// <summary>The content of the identity file; null without one.</summary>
+    public DirectoryOwner? Identity { get; init; }
+
+    /// <summary>Whether member.json names a forced cluster, while the log is still the former member's.</summary>
     public bool IsForceInterrupted { get; init; }
 
     /// <summary>--force-new-cluster was applied, and has been set at every start since.</summary>
@@ -46,14 +50,20 @@ internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
     /// <summary>Why the node stopped, if another cluster has replaced its own.</summary>
     public string? Replaced { get; init; }
 
+    public static bool HasIdentityFile(string path) => File.Exists(Path.Combine(path, "identity"));
+
     /// <summary>Changes nothing.</summary>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static DirectoryState Read(string path)
     {
-        var (note, hasIdentity) = (MemberNote.Load(path), File.Exists(Path.Combine(path, "identity")));
+        var note = MemberNote.Load(path);
+        var hasIdentity = HasIdentityFile(path);
+        var identity = hasIdentity ? DirectoryOwner.Read(path) : null;
         return new(note, hasIdentity)
         {
-            IsForceInterrupted = hasIdentity && ForcedCluster.IsInterrupted(path, note),
+            Identity = identity,
+            IsForceInterrupted = identity is not null && note?.IsForced() == true
+                && identity.ClusterId != note.ClusterId,
             WasForced = File.Exists(Path.Combine(path, ForcedCluster.DoneName)),
             Replaced = hasIdentity && DirectoryNote.Read(path, IdentityWatch.ReplacedFileName) is { } text
                 ? Encoding.UTF8.GetString(text).TrimEnd()

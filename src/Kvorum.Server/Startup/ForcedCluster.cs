@@ -18,14 +18,6 @@ internal static class ForcedCluster
     /// <summary>Exists from a conversion until the first start without the flag.</summary>
     public const string DoneName = "force-new-cluster.done";
 
-    private const string LockName = "force-new-cluster.lock";
-    private const string Origin = "forced-";
-
-    /// <summary>Whether member.json already names the new cluster, but the log is still the former member's.</summary>
-    public static bool IsInterrupted(string path, MemberNote? note) =>
-        note?.Snapshot?.StartsWith(Origin, StringComparison.Ordinal) == true
-        && ClusterConversion.OwnerOf(path).ClusterId != note.ClusterId;
-
     /// <summary>Records whether this start had the flag, so that a supervisor's restart forces nothing.</summary>
     public static void NoteFlag(ServerOptions options)
     {
@@ -40,31 +32,31 @@ internal static class ForcedCluster
     }
 
     /// <param name="check">Gets the node's future identity before anything changes, and throws to refuse it.</param>
-    /// <returns>Who the node is afterwards.</returns>
-    /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
-    public static async Task<MemberNote> ConvertAsync(
-        ServerOptions options, MemberNote note, bool isInterrupted, Func<MemberNote, Task> check, ILogger logger)
+    /// <returns>The node's new identity; null if it is its cluster's only member, so that nothing changes.</returns>
+    /// <exception cref="IOException">The directory has lost data.</exception>
+    public static async Task<MemberNote?> ConvertAsync(
+        ServerOptions options, DirectoryState state, StartLock held, Func<MemberNote, Task> check, ILogger logger)
     {
-        var (disk, path) = (new FileDisk(), options.DataPath);
-        using var held = disk.TryLock(Path.Combine(path, LockName))
-            ?? throw new IOException($"--force-new-cluster: {TypedText.Quote(path)} is in use by another process.");
-        var identity = ClusterConversion.OwnerOf(path);
+        var path = options.DataPath;
+        var isInterrupted = state.IsForceInterrupted;
+        var note = state.Note ?? MemberNote.Initial(options, snapshot: null);
+        var identity = state.Identity!; // A directory without one is refused earlier.
         var former = note with { ClusterId = identity.ClusterId, Node = identity.Node };
         var alone = options with { InitialCluster = [new(options.Name, MemberUrl.OwnPeerUrl(options))] };
-        var origin = Origin + RandomNumberGenerator.GetHexString(32, lowercase: true);
+        var origin = MemberNote.ForcedPrefix + RandomNumberGenerator.GetHexString(32, lowercase: true);
         var next = isInterrupted ? note : MemberNote.Initial(alone, origin) with { Format = note.Format };
         var conversion = new ClusterConversion(
-            NodeSettings.Of(options, former), NodeSettings.Of(options, next));
+            NodeSettings.Of(options, former) with { TakeOverLock = held.Lend }, NodeSettings.Of(options, next));
         if (isInterrupted)
         {
             conversion.Resume(logger);
         }
         else if (!await conversion.BeginAsync(CommitAsync, logger).ConfigureAwait(false))
         {
-            return note;
+            return null;
         }
 
-        disk.Delete(Path.Combine(path, IdentityWatch.ReplacedFileName));
+        new FileDisk().Delete(Path.Combine(path, IdentityWatch.ReplacedFileName));
 
         // The directory stays: it selects the engine, which then loads the snapshot.
         conversion.Finish(() => FormerFiles.Empty(Path.Combine(path, "engine")));

@@ -14,21 +14,32 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
 
     private readonly Uri _address = MemberUrl.OwnPeerUrl(options);
 
+    /// <summary>Describes a restored or forced node that is about to start for the first time.</summary>
+    /// <param name="recorded">The clusters in its <see cref="SplitRecord"/>.</param>
+    public static OwnIdentity AtFirstStart(ServerOptions options, MemberNote note, IReadOnlyList<ulong> recorded) =>
+        new(IdentityPhase.FirstStart, note.ClusterId, note.Node, MemberUrl.OwnPeerUrl(options))
+        {
+            Process = ProcessLine.None with { SplitClusters = recorded },
+            IsUnused = note.Members.Count > 1,
+            IgnoresRunningCluster = options.IgnoresRunningCluster,
+        };
+
     /// <summary>Whether the directory comes from a backup or a forced cluster, and no node has run in it.</summary>
-    public bool IsFirstStart(MemberNote note) => note.Snapshot is not null
-        && Path.Combine(options.DataPath, "wal") is var log
-        && !(Directory.Exists(log) && Directory.EnumerateFiles(log).Any());
+    public bool IsFirstStart(MemberNote note) =>
+        note.Snapshot is not null && !HoldsLog(options.DataPath) && !HoldsLog(options.WalPath ?? options.DataPath);
 
     /// <summary>Asks the members that a restored or forced node knows of whether their cluster still works.</summary>
     /// <param name="note">Of the node in its new cluster.</param>
     /// <exception cref="IOException">It does, and has a member at this node's address.</exception>
     public async Task RequireNoPredecessorAsync(MemberNote note, bool isForced, CancellationToken cancel)
     {
-        var own = new OwnIdentity(IdentityPhase.FirstStart, note.ClusterId, note.Node, _address)
-        {
-            IgnoresRunningCluster = options.IgnoresRunningCluster,
-        };
-        var known = await KnownMembersAsync(note, cancel).ConfigureAwait(false);
+        var recorded = SplitRecord.Read(options.DataPath);
+        var own = AtFirstStart(options, note, recorded);
+
+        // A restore of several members is never refused, so it need not wait for responses.
+        var known = own is { IsUnused: true, IgnoresRunningCluster: false }
+            ? []
+            : await KnownMembersAsync(note, cancel).ConfigureAwait(false);
         var contacts = Contact.Of(ContactReason.Expected, known)
             .Where(contact => !MemberUrl.IsSameAddress(contact.Url, _address));
         var all = await IdentityProbe.AskAsync(own, contacts, tls.Peers, cancel).ConfigureAwait(false);
@@ -37,7 +48,7 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
             .Where(one => one.Verdict is not IdentityVerdict.Serve).ToArray();
 
         // A supervisor repeats a refused start. It must not replace that cluster during its next power cut.
-        ulong[] clusters = [.. SplitRecord.Read(options.DataPath).Union(verdicts.Select(one => one.Other.Cluster))];
+        ulong[] clusters = [.. recorded.Union(verdicts.Select(one => one.Other.Cluster))];
         if (verdicts.Length > 0)
         {
             SplitRecord.Save(options.DataPath, clusters);
@@ -45,7 +56,7 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
 
         if (verdicts is [(var running, IdentityVerdict.YieldToPredecessor), ..])
         {
-            throw new IOException(IdentityWatch.PredecessorText(options, running, isForced));
+            throw new IOException(IdentityWatch.PredecessorText(options, note, running, isForced));
         }
 
         foreach (var cluster in clusters)
@@ -54,18 +65,20 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         }
     }
 
-    /// <summary>Asks the node's last and its present peer URL who is there, and records the present one.</summary>
+    /// <summary>Asks the node's last and its present peer URL who is there.</summary>
+    /// <returns>The member's metadata with the present URL, which the caller saves.</returns>
     /// <exception cref="IOException">This node responds.</exception>
-    public async Task<MemberNote> RequireNoDuplicateAsync(MemberNote note, bool hasIdentity, CancellationToken cancel)
+    public async Task<MemberNote> RequireNoDuplicateAsync(
+        MemberNote note, DirectoryOwner? identity, CancellationToken cancel)
     {
         var last = note.MovedTo ?? note.Members.FirstOrDefault(member => member.Node == note.Node)?.PeerUrl ?? _address;
         var own = new OwnIdentity(IdentityPhase.Start, note.ClusterId, note.Node, _address)
         {
-            Incarnation = hasIdentity ? ClusterConversion.SharedIncarnationOf(options.DataPath) : null,
+            Incarnation = identity?.SharedIncarnation,
         };
 
         // A cluster of one has no votes to confuse. Nobody else has an address that this node could bind.
-        Contact[] contacts = (hasIdentity ? own.Incarnation is null : note.Members.Count <= 1) ? [] :
+        Contact[] contacts = (identity is not null ? own.Incarnation is null : note.Members.Count <= 1) ? [] :
         [
             new(ContactReason.OwnAddress, note.Name, note.Node, _address),
             new(ContactReason.LastAddress, note.Name, note.Node, last),
@@ -80,13 +93,7 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
             throw new IOException(IdentityWatch.DuplicateText(note, running.Contact.Url));
         }
 
-        if (!MemberUrl.IsSameAddress(last, _address))
-        {
-            note = note with { MovedTo = _address };
-            note.Save(options.DataPath);
-        }
-
-        return note;
+        return MemberUrl.IsSameAddress(last, _address) ? note : note with { MovedTo = _address };
     }
 
     /// <summary>A member whose --force-new-cluster was refused has stayed, and may need to be forced later.</summary>
@@ -96,6 +103,12 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         {
             SplitRecord.Save(options.DataPath, clusters.Except([note.ClusterId]));
         }
+    }
+
+    private static bool HoldsLog(string directory)
+    {
+        var log = Path.Combine(directory, "wal");
+        return Directory.Exists(log) && Directory.EnumerateFiles(log).Any();
     }
 
     private bool IsBound(Uri url) => options.ListenPeerUrls.Any(bound => url.Port == bound.Port

@@ -38,8 +38,14 @@ internal static partial class Log
 
     [LoggerMessage(2180, LogLevel.Warning,
         "Cluster {ClusterId} had a leader when this node was to take a member's place, so its members do not stop when "
-        + "they reach this node. If that cluster is given up, delete {File} in the data directory and restart.")]
+        + "they reach this node. If that cluster is given up, delete {File} in the data directory.")]
     public static partial void ClusterNotReplaced(this ILogger logger, string clusterId, string file);
+
+    [LoggerMessage(2189, LogLevel.Warning,
+        "This node was restored as a cluster of one, but --initial-cluster lists other members. If they return, they "
+        + "run as a separate cluster. To rejoin them, move the data directory away and use --join. To make them stop "
+        + "when they return, add --ignore-running-cluster.")]
+    public static partial void RestoredAlone(this ILogger logger);
 
     [LoggerMessage(2166, LogLevel.Warning,
         "Cannot record the restore in {Path}: {Problem} To restore the same or an older backup here, pass a "

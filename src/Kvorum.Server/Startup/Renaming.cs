@@ -10,8 +10,9 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class Renaming
 {
+    /// <summary>Returns the member's metadata under its new name, without saving it.</summary>
     /// <exception cref="IOException">Another member has the name, or the directory cannot be opened.</exception>
-    public static async Task<MemberNote> ApplyAsync(
+    public static async Task<MemberNote> DecideAsync(
         ServerOptions options, MemberNote note, StartLock held, ILogger logger)
     {
         if (note.Name == options.Name)
@@ -19,9 +20,8 @@ internal static class Renaming
             return note;
         }
 
-        var settings = NodeSettings.Of(options with { Name = note.Name }, note) with { TakeOverLock = held.HandOver };
+        var settings = NodeSettings.Of(options with { Name = note.Name }, note) with { TakeOverLock = held.Lend };
         var names = await NamesAsync(settings, note).ConfigureAwait(false);
-        held.Take();
         if (names.Contains(options.Name))
         {
             throw new IOException(
@@ -35,10 +35,8 @@ internal static class Renaming
         var members = note.Members.Select(member => member.Node == note.Node ? member.RenamedTo(options.Name)
             : member.Name == options.Name ? member.RenamedTo(member.Node.ToString("x16", null))
             : member);
-        var renamed = note with { Name = options.Name, Members = [.. members] };
-        renamed.Save(options.DataPath);
         logger.Renamed(note.Name, options.Name);
-        return renamed;
+        return note with { Name = options.Name, Members = [.. members] };
     }
 
     /// <summary>The other members' names in the log. No peer is contacted: the start may be a mistake.</summary>

@@ -7,12 +7,24 @@ internal sealed class StartLock(string dataPath) : IDisposable
 {
     private IDisposable? _held;
 
+    public bool IsHeld => _held is not null;
+
     /// <summary>Also creates the directory. Does nothing if the lock is held.</summary>
     /// <exception cref="IOException">The directory is in use.</exception>
     public void Take() => _held ??= DataDirectory.TakeLock(new FileDisk(), dataPath);
+
+    /// <summary>Lets a step of the start open the directory. Disposing the result does not release the lock.</summary>
+    public IDisposable? Lend() => IsHeld ? new Loan() : null;
 
     /// <returns>The lock, which the caller now owns; null if it is not held.</returns>
     public IDisposable? HandOver() => Interlocked.Exchange(ref _held, null);
 
     public void Dispose() => HandOver()?.Dispose();
+
+    private sealed class Loan : IDisposable
+    {
+        public void Dispose()
+        {
+        }
+    }
 }

@@ -148,8 +148,8 @@ internal static class WalDirectory
 
     private static IOException Missing(ServerOptions options) => Refusal(
         $"{TypedText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the log is "
-        + $"lost, move {TypedText.Quote(options.DataPath)} away so that the node recovers from its peers. Without "
-        + "peers or a backup, use 'kvorum snapshot salvage'.");
+        + $"lost, move {TypedText.Quote(options.DataPath)} away and use --join, so that the node recovers from its "
+        + "peers. Without peers or a backup, use 'kvorum snapshot salvage'.");
 
     private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
 }

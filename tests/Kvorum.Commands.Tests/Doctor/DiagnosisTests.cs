@@ -334,6 +334,30 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void Two_leaders_are_broken_unless_one_was_just_deposed()
+    {
+        var kinds = new Dictionary<string, string> { ["n1"] = "voter", ["n2"] = "voter" };
+        var deposed = Ward.Node(2) with { IsLeader = true, Term = Ward.Node(1).Term - 1, MemberKinds = kinds };
+        var alone = deposed with { MemberKinds = kinds.Where(member => member.Key == "n2").ToDictionary() };
+
+        Assert.Null(LeaderFindings.TwoLeaders([Ward.Node(1), deposed], [Ward.Node(1), deposed]));
+        Assert.Null(LeaderFindings.TwoLeaders([Ward.Node(1)], [Ward.Node(1), Ward.Node(1)]));
+        Assert.Null(LeaderFindings.TwoLeaders([alone], [Ward.Node(1), alone]));
+        Assert.Equal((Severity.Broken, "two-leaders"), (Only(alone).Severity, Only(alone).Code));
+        Assert.Equal(["n1", "n2"], Only(deposed with { Term = Ward.Node(1).Term }).Nodes);
+    }
+
+    [Fact]
+    public void A_new_cluster_that_waits_for_members_needs_neither_an_upgrade_nor_a_restart()
+    {
+        var waiting = Leaderless(1) with { LastLogTerm = 0, MayVote = false, SupportedVersion = 7 };
+        var checkup = Ward.Checkup(
+            waiting, Ward.Dead(2) with { Endpoint = null }, Ward.Dead(3) with { Endpoint = null });
+
+        Assert.Matches("^Start n2, n3.*certificate", Assert.Single(Diagnosis.Of(checkup)).ToDo);
+    }
+
+    [Fact]
     public void A_problem_that_nodes_report_is_listed_once_and_a_symptom_only_without_its_cause()
     {
         static NodeReport Reporting(int number, string code) => Ward.Node(number) with

@@ -41,7 +41,8 @@ public sealed class IdentityRuleTests
         Origin origin, History history, int size) => Assert.All(World.All(origin, history, size), world =>
         {
             var isNew = origin is not Origin.Empty;
-            var mustYield = isNew && origin is not Origin.CopyElsewhere && world.OldWorks && world.IsReachableAtStart;
+            var mustYield = isNew && origin is not Origin.CopyElsewhere && world.OldWorks && world.IsReachableAtStart
+                && !world.IsUnused;
 
             Assert.Equal(mustYield, world.AtStart(overrides: false).Contains(IdentityVerdict.YieldToPredecessor));
             Assert.DoesNotContain(IdentityVerdict.YieldToPredecessor, world.AtStart(overrides: true));
@@ -59,7 +60,7 @@ public sealed class IdentityRuleTests
             Assert.All(world.Present, node => Assert.Equal(expected, world.VerdictOf(node)));
             Assert.Equal(origin is not Origin.CopyElsewhere, world.WhileRunning().Length > 0);
             Assert.All(world.WhileRunning(), verdict => Assert.Equal(
-                world.IsUnused ? IdentityVerdict.YieldToPredecessor : IdentityVerdict.Report, verdict));
+                world.IsUnused ? IdentityVerdict.WaitForMembers : IdentityVerdict.Report, verdict));
         });
 
     [Theory]
@@ -114,6 +115,50 @@ public sealed class IdentityRuleTests
         var other = new Respondent(new(ContactReason.Expected, "n2", 2, Url(2)), NewCluster, 5, 7, ProcessLine.None)
         {
             Members = [new(name, 5, Url(2))],
+        };
+
+        Assert.Equal(verdict, $"{Decide(own, other, [])}");
+    }
+
+    [Theory]
+    [InlineData(false, false, "Serve")]
+    [InlineData(true, true, "Serve")]
+    [InlineData(true, false, "YieldToPredecessor")]
+    public void A_member_without_a_leader_only_upholds_an_earlier_refusal(bool wasRefused, bool ignores, string verdict)
+    {
+        var own = new OwnIdentity(IdentityPhase.FirstStart, NewCluster, 1, Url(1))
+        {
+            Process = ProcessLine.None with { SplitClusters = wasRefused ? [OldCluster] : [] },
+            IgnoresRunningCluster = ignores,
+        };
+        var other = new Respondent(new(ContactReason.Expected, "n2", 2, Url(2)), OldCluster, 2, 7, ProcessLine.None);
+
+        Assert.Equal(verdict, $"{Decide(own, other, [])}");
+    }
+
+    [Theory]
+    [InlineData("has grown", "Serve")]
+    [InlineData("is called by a node without a leader", "Serve")]
+    [InlineData("has shrunk", "Report")]
+    [InlineData("was restored", "Report")]
+    [InlineData("ignores the cluster", "Report")]
+    [InlineData("is not listed", "Report")]
+    [InlineData("is listed", "Pause")]
+    [InlineData("is paused, and the cluster is without a leader", "Pause")]
+    public void Only_a_node_that_began_empty_and_was_always_alone_pauses(string node, string verdict)
+    {
+        ServerMember[] members = [new("n1", 1, Url(1)), new("n2", 2, Url(2))];
+        var own = new OwnIdentity(IdentityPhase.Running, OldCluster, 1, Url(1))
+        {
+            Members = node == "has grown" ? members : members[..1],
+            Removed = node == "has shrunk" ? [3] : [],
+            IsFounder = node != "was restored",
+            IgnoresRunningCluster = node == "ignores the cluster",
+            IsPaused = node.Contains("paused"),
+        };
+        var other = new Respondent(new(ContactReason.Caller, "2", 2, Url(2)), OldCluster, 2, 7, ProcessLine.None)
+        {
+            Members = node.Contains("without a leader") ? null : node == "is not listed" ? members[1..] : members,
         };
 
         Assert.Equal(verdict, $"{Decide(own, other, [])}");

@@ -220,8 +220,10 @@ public sealed class ReplacedClusterTests
         await AssertUndisturbedAsync(cluster, "(code 3,");
     }
 
-    [Fact]
-    public async Task A_refused_node_replaces_its_cluster_as_the_refusal_says()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_refused_node_replaces_its_cluster_as_the_refusal_says(bool isSupervised)
     {
         await using var cluster = new TestCluster(3);
         var options = Alone(cluster, 1, "");
@@ -231,24 +233,55 @@ public sealed class ReplacedClusterTests
         Assert.Contains("stop all its members and delete split-clusters", refusal.Message, StringComparison.Ordinal);
 
         await Task.WhenAll(majority.Select(server => server.StopAsync()));
+        var retried = isSupervised ? await StartReadyAsync(cluster, options) : null;
         File.Delete(Path.Combine(options.DataPath, "split-clusters"));
-        await StartReadyAsync(cluster, options);
+        _ = retried ?? await StartReadyAsync(cluster, options);
 
         await AssertReplacedAsync(cluster, 2, 3);
     }
 
     [Fact]
-    public async Task A_restored_node_that_waits_for_its_peers_stops_when_their_cluster_returns()
+    public async Task A_restored_node_waits_for_its_peers_while_they_are_restored_one_by_one()
     {
         await using var cluster = new TestCluster(3);
-        var options = cluster.Options(1) with { DataPath = $"{cluster.Options(1).DataPath}.new" };
-        EtcdImport.Run(options, await WriteAndStopAsync(cluster));
-        var restored = await cluster.StartAsync(options);
-
+        var backup = await WriteAndStopAsync(cluster);
         var majority = await StartMajorityAsync(cluster);
 
-        Assert.Contains("still has a leader", await restored.Removed.WaitAsync(TestNode.Patience, Cancel));
-        Assert.DoesNotContain(majority, server => server.Removed.IsCompleted);
+        var restored = await RestoreAsync(1);
+
+        await cluster.Logs.WaitForAsync("Problem restore-waits: n1");
+        await majority[0].Node.PutTextAsync("key", "later", Cancel);
+        Assert.DoesNotContain(majority.Append(restored), server => server.Removed.IsCompleted);
+        foreach (var node in (int[])[2, 3])
+        {
+            await majority[node - 2].StopAsync();
+            await RestoreAsync(node);
+        }
+
+        Assert.Equal("value", await cluster.GetUntilAsync(1, "/v1/kv/key", 200));
+
+        Task<KvorumServer> RestoreAsync(int node)
+        {
+            var options = cluster.Options(node) with { DataPath = $"{cluster.Options(node).DataPath}.new" };
+            EtcdImport.Run(options, backup);
+            return cluster.StartAsync(options);
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_lone_restore_stops_the_members_in_its_settings_only_when_told_to(bool ignoresThem)
+    {
+        await using var cluster = new TestCluster(3);
+        var alone = Alone(cluster, 1, "");
+        EtcdImport.Run(alone, await WriteAndStopAsync(cluster));
+
+        await StartReadyAsync(
+            cluster, cluster.Options(1) with { DataPath = alone.DataPath, IgnoresRunningCluster = ignoresThem });
+
+        Assert.Equal(!ignoresThem, cluster.Logs.Messages.Any(line => line.Contains("restored as a cluster of one")));
+        await (ignoresThem ? AssertReplacedAsync(cluster, 2, 3) : AssertUndisturbedAsync(cluster, "(code 3,"));
     }
 
     [Fact]
@@ -454,7 +487,7 @@ public sealed class ReplacedClusterTests
     private static void ForgetMembers(ServerOptions options) =>
         MemberNote.Load(options.DataPath)!.WithFormerMembers([]).Save(options.DataPath);
 
-    private static async Task<KvorumServer[]> StartMajorityAsync(TestCluster cluster)
+    internal static async Task<KvorumServer[]> StartMajorityAsync(TestCluster cluster)
     {
         var servers = await Task.WhenAll(((int[])[2, 3]).Select(cluster.Options).Select(cluster.StartAsync));
         await Task.WhenAll(((int[])[2, 3]).Select(node => cluster.GetUntilAsync(node, "/v1/kv/key", 200)));
@@ -481,7 +514,7 @@ public sealed class ReplacedClusterTests
     }
 
     /// <returns>The path of a backup.</returns>
-    private static async Task<string> WriteAndStopAsync(TestCluster cluster)
+    internal static async Task<string> WriteAndStopAsync(TestCluster cluster)
     {
         await cluster.StartAllAsync();
         var servers = cluster.Servers[^3..];

@@ -12,6 +12,7 @@ public sealed class PeerRefusalTests
     [InlineData(TestNode.ClusterId, 2, 3, PeerVerdict.MeantForAnotherNode,
         "expected node id 0000000000000001, found 0000000000000003")]
     [InlineData(TestNode.ClusterId, 1, 1, PeerVerdict.OwnId, "this node's own id 0000000000000001")]
+    [InlineData(TestNode.ClusterId, 1, 3, PeerVerdict.OwnId, "leads to this node itself")]
     [InlineData(TestNode.ClusterId, 9, 1, PeerVerdict.NotAMember, "node id 0000000000000009 is not a member")]
     public async Task A_stranger_is_told_what_was_expected_and_found(
         ulong clusterId, ulong node, ulong to, object verdict, string reason)

@@ -17,9 +17,10 @@ internal static class RestoreMistakes
         {
             await s.SaveAsync();
             await s.N3.RestoreAsync(s.Backup.File);
-            s.TryStart(s.N3);
+            s.N3.Start();
+            await Wait.UntilAsync("the node's report", Wait.Usual, () => s.N3.Log.Contains("Problem restore-waits"));
         })
-        { Refusal = StillRuns, Finding = N3IsDown, Advice = Mistake.ReadLog, Correct = s => s.ReturnAsync(s.N3) },
+        { Finding = Mistake.TwoClusters, Advice = Mistake.Return, Correct = s => s.ReturnAsync(s.N3) },
 
         new("restore: into one lost member of a running cluster, without --initial-cluster", async s =>
         {

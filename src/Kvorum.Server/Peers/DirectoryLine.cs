@@ -1,0 +1,42 @@
+using System.Text;
+
+namespace Kvorum.Server;
+
+/// <summary>What a handshake says about the speaker's directory (docs/formats.md, "Foreign directories").</summary>
+/// <param name="PeerUrl">Where the speaker can be called back; null from releases up to 0.5.</param>
+/// <param name="Incarnations">The speaker's own, and those of the peers it has met; empty from those releases.</param>
+internal sealed record DirectoryLine(Uri? PeerUrl, IReadOnlyList<ulong> Incarnations)
+{
+    private const string Prefix = "\ndirectory ";
+    private const string NoUrl = "-";
+
+    // These two limits leave space for the other lines in PeerLimits.TextBytesMax.
+    private const int UrlBytesMax = 512;
+    private const int IncarnationsMax = 64;
+
+    public static DirectoryLine None { get; } = new(null, []);
+
+    public string Text
+    {
+        get
+        {
+            var url = PeerUrl is null ? NoUrl : MemberUrl.Stored(PeerUrl);
+            var fits = url.Length <= UrlBytesMax && Ascii.IsValid(url);
+            var incarnations = Incarnations.Take(IncarnationsMax).Select(incarnation => $" {incarnation:x16}");
+            return Prefix + (fits ? url : NoUrl) + string.Concat(incarnations);
+        }
+    }
+
+    /// <returns>The text before the line, and the line; <see cref="None"/> if it is missing.</returns>
+    public static (string Before, DirectoryLine Line) Split(string text)
+    {
+        if (text.Split(Prefix, 2) is not [var before, var rest])
+        {
+            return (text, None);
+        }
+
+        var words = rest.Split('\n')[0].Split(' ');
+        var url = ServerMember.Of("", 0, words[0]).PeerUrl is { Scheme: "http" or "https" } valid ? valid : null;
+        return (before, new(url, SplitRecord.Parse(words.Skip(1), IncarnationsMax)));
+    }
+}
