@@ -1,0 +1,68 @@
+namespace Kvorum.SystemTests.Identity;
+
+/// <summary>Runs random sequences of the identity model on real processes, and compares after every step.</summary>
+[Trait("Campaign", "sample")]
+public sealed class ModelReplayTests(ITestOutputHelper output)
+{
+    private const string OldRelease = "0.5";
+    private const int StepCount = 4;
+
+    /// <summary>Every third sequence has machines of the old release, so it needs a run with that release.</summary>
+    public static TheoryData<int> Seeds { get; } =
+    [
+        .. Enumerable.Range(1, Campaign.Size(3, 12))
+            .Where(seed => !HasOldMachines(seed) || ReleasedBuild.Live.Contains(OldRelease)),
+    ];
+
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public async Task Real_processes_end_as_the_model_predicts(int seed)
+    {
+        ClusterLimitAttribute.Enter();
+        var random = new Random(seed);
+        var setup = new ModelSetup(seed % 3 == 1, IsSupervised: false, HasOldMachines(seed) ? random.Next(1, 7) : 0);
+        var oldProgram = HasOldMachines(seed) ? await ReleasedBuild.ProgramAsync(OldRelease) : "";
+        var steps = Draw(setup, random);
+        output.WriteLine($"{setup}: {string.Join(", ", steps)}");
+        using var machines = new RealMachines(setup, oldProgram);
+
+        var world = new World(setup);
+        foreach (var step in setup.Steps.Concat(steps))
+        {
+            world = await machines.ApplyAsync(world, step);
+        }
+    }
+
+    private static bool HasOldMachines(int seed) => seed % 3 == 0;
+
+    /// <summary>Draws steps whose outcome does not depend on which node is faster.</summary>
+    private static List<ModelStep> Draw(ModelSetup setup, Random random)
+    {
+        int[][] orders = [[0, 1, 2], [1, 2, 0], [2, 1, 0]];
+        World[] worlds = [.. orders.Select(order => Operator.Begin(setup with { Order = order }))];
+        List<ModelStep> drawn = [];
+        for (var i = 0; i < StepCount; i++)
+        {
+            var next = worlds[0].Steps().OrderBy(_ => random.Next()).Select(step => RealSteps(worlds[0], step))
+                .First(steps => steps.Length > 0 && IsPredictable([.. worlds.Select(world => world.Slowly(steps))]));
+            worlds = [.. worlds.Select(world => world.Slowly(next))];
+            drawn.AddRange(next);
+        }
+
+        return drawn;
+    }
+
+    private static ModelStep[] RealSteps(World world, ModelStep step) => step.Act switch
+    {
+        Act.Start or Act.Stop or Act.PowerCut => [step],
+        Act.Write when world.Serves(step.Machine) => [step],
+        _ when step.IsAccident || step.Act is Act.Join or Act.DropForceFlag => [(Act.Stop, step.Machine), step],
+        _ => [],
+    };
+
+    /// <summary>A join that finds no cluster takes a minute, and an old build cannot join a newer cluster.</summary>
+    private static bool IsPredictable(World[] ends) => ends.All(end => end.Violation is null
+        && Outcome.Of(end).SequenceEqual(Outcome.Of(ends[0]))
+        && !World.All.Any(node => end.Machines[node] is { Listing: Listing.Join } joiner
+            && (joiner.Disk is null || end.Setup.IsOld(node))));
+}
