@@ -65,6 +65,7 @@ public sealed class IdentityRuleTests
 
     [Theory]
     [MemberData(nameof(Pasts))]
+    [Trait("Campaign", "sample")]
     public void Former_members_stop_exactly_after_a_real_replacement(Origin origin, History history, int size) =>
         Assert.All(World.All(origin, history, size).Where(world => !world.OldWorks), world =>
         {
@@ -77,6 +78,7 @@ public sealed class IdentityRuleTests
 
     [Theory]
     [MemberData(nameof(Pasts))]
+    [Trait("Campaign", "sample")]
     public void One_member_that_remembers_a_split_keeps_the_others_running(Origin origin, History history, int size) =>
         Assert.All(
             World.All(origin, history, size).SelectMany(one => one.Present.Select(node => one with { Witness = node })),

@@ -31,6 +31,14 @@ public sealed class RefusedStartTests
 
             Assert.Contains(refusal, error.Message, StringComparison.Ordinal);
             var after = FilesIn(member.DataPath);
+            if (refusal == "cannot be renamed")
+            {
+                // Only the log has the members' names, and an open log may preallocate an empty segment.
+                var spare = Path.Combine(member.DataPath, "wal", "spare");
+                before.RemoveWhere(file => file.StartsWith(spare, StringComparison.Ordinal));
+                after.RemoveWhere(file => file.StartsWith(spare, StringComparison.Ordinal));
+            }
+
             Assert.True(before.SetEquals(after), $"{refusal}: {string.Join(", ", after.Except(before))}");
             _ = Record.Exception(() => cases.Add(DirectoryState.Read(member.DataPath).CaseFor(options)));
             Directory.Delete(member.DataPath, recursive: true);
