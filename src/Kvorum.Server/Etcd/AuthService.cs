@@ -130,7 +130,9 @@ internal sealed class AuthService(EtcdNode node)
         return new V3.AuthRoleListResponse { Header = Header, Roles = { state.Roles.Select(role => role.Name) } };
     }
 
-    /// <summary>A linearizable read, for root and for a user who asks about their own account.</summary>
+    /// <summary>
+    /// Reads users and roles linearizably. Only root may do so, or a user who asks about their own account or roles.
+    /// </summary>
     private static async Task<AuthState> ReadAsync(GrpcCall call, Func<AuthUser, bool> isOwn)
     {
         await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);

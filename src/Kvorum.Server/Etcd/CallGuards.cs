@@ -5,12 +5,12 @@ using Kvorum.Server.Grpc;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Ends lasting calls while the node has no leader or is impaired. All share one timer, which runs while there are any,
-/// so an idle call costs no processor time. The same timer reports compactions. Thread-safe.
+/// Ends long-running calls when the node has no leader or is impaired. All calls share one timer, which runs only while
+/// there are any, so an idle call costs no CPU time. The timer also reports compactions. Thread-safe.
 /// </summary>
 internal sealed class CallGuards(ServerContext context)
 {
-    /// <summary>Election timeouts without a leader, after which a stream that wants one ends.</summary>
+    /// <summary>A stream that requires a leader ends after this many election timeouts without one.</summary>
     private const int LeaderlessTimeoutsMax = 3;
 
     private readonly Lock _lock = new();
@@ -26,7 +26,7 @@ internal sealed class CallGuards(ServerContext context)
     {
         lock (_lock)
         {
-            // A running timer's next tick comes early, and does not count.
+            // If the timer already runs, its next tick comes after less than a full period, so it is not counted.
             var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1, onCompacted);
             var period = context.Options.ElectionTimeout;
             _guards.Add(guard);

@@ -6,8 +6,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// etcd's Cluster service over the changes of members that the node knows. A member added as a voter learns first and
-/// is promoted by itself once it is in sync.
+/// etcd's Cluster service, which lists and changes members. A member added as a voter starts as a learner and is
+/// promoted automatically once it has caught up.
 /// </summary>
 internal sealed class ClusterService(EtcdNode node)
 {
@@ -37,14 +37,14 @@ internal sealed class ClusterService(EtcdNode node)
         await call.CatchUpAsync().ConfigureAwait(false);
         RequireFree(url, except: 0);
 
-        // One learner that stays one, as etcd's max-learners has it; one on its way to a voter's place is none.
+        // Allow one permanent learner, like etcd's max-learners. Learners that await promotion do not count.
         if (request.IsLearner
             && node.Status.Members.Any(member => member is { IsVoter: false, IsJoining: false }))
         {
             throw EtcdErrors.Failed("etcdserver: too many learner members in cluster");
         }
 
-        // The node tells its name itself when it starts.
+        // The name stays empty until the new node starts and publishes it.
         var added = new MemberAddress(MemberDirectory.DrawNodeId(), "", url, []);
         var change = new MemberChange(MemberChangeKind.Add, added.Node, added, StaysLearner: request.IsLearner);
         await ChangeAsync(change, EtcdErrors.QuorumInDanger(), call).ConfigureAwait(false);
@@ -158,11 +158,14 @@ internal sealed class ClusterService(EtcdNode node)
         }
     }
 
-    /// <summary>Empty for a member that has not started yet.</summary>
+    /// <summary>Returns the member's name, which is empty until the member has started.</summary>
     private string NameOf(in MemberStatus member) =>
         member.Address is { Name: "", PeerUrl.Length: > 0 } ? "" : node.Context.Members.NameOf(member.Node);
 
-    /// <summary>The one address: a scheme, a host and a port, nothing behind them.</summary>
+    /// <summary>
+    /// Validates and returns the peer URL. There must be exactly one, with a scheme, host and port but no path or
+    /// query.
+    /// </summary>
     private static string PeerUrlOf(Google.Protobuf.Collections.RepeatedField<string> urls)
     {
         if (urls.Count != 1 || !Uri.TryCreate(urls[0], UriKind.Absolute, out var url)

@@ -4,19 +4,19 @@ using ItemChange = Kvorum.Client.ItemChange;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Decides which of a queue's idle consumers to wake: for each item that becomes free, the one that has waited longest.
-/// A consumer that is woken leaves the line. Not thread-safe.
+/// Decides which idle consumers of a queue to wake: for each item that becomes free, the one that has waited longest. A
+/// woken consumer stops waiting. Not thread-safe.
 /// </summary>
-/// <param name="fromRevision">The first revision whose changes it is given.</param>
+/// <param name="fromRevision">The first revision whose changes are passed to <see cref="Apply"/>.</param>
 internal sealed class ConsumerLine<T>(long fromRevision, Action<T> wake)
 {
-    /// <summary>Consumers are in the order of the revisions from which they wait.</summary>
+    /// <summary>The waiting consumers, ordered by the revision at which they began to wait.</summary>
     private readonly SortedDictionary<(long From, long Serial), T> _waiting = [];
 
-    /// <summary>By marker. An item stays only while a consumer waits that has not seen it.</summary>
+    /// <summary>The free items, by marker key. An item is kept only while a waiting consumer has not seen it.</summary>
     private readonly Dictionary<Bytes, (long Revision, int Woken)> _free = [];
 
-    /// <summary>An item that became free before this revision may be missing.</summary>
+    /// <summary>Items that became free before this revision may be missing from <see cref="_free"/>.</summary>
     private long _knownFrom = fromRevision;
 
     private long _serial;
@@ -26,7 +26,7 @@ internal sealed class ConsumerLine<T>(long fromRevision, Action<T> wake)
     public IReadOnlyCollection<T> Waiting => _waiting.Values;
 
     /// <param name="from">The consumer found nothing that it could take before this revision.</param>
-    /// <returns>Its place, for <see cref="Leave"/>.</returns>
+    /// <returns>The consumer's position, to pass to <see cref="Leave"/>.</returns>
     public (long From, long Serial) Join(T consumer, long from)
     {
         var place = (from, _serial++);
@@ -61,10 +61,15 @@ internal sealed class ConsumerLine<T>(long fromRevision, Action<T> wake)
         Wake(static woken => woken == 0 ? 1 : 0);
     }
 
-    /// <summary>Doubles the consumers for each item that is still free, because the woken ones may be gone.</summary>
+    /// <summary>
+    /// Doubles the number of woken consumers for each item that is still free, because those woken earlier may have
+    /// disconnected.
+    /// </summary>
     public void WakeMore() => Wake(static woken => woken);
 
-    /// <param name="countAfter">How many to wake for an item, given those that were woken for it.</param>
+    /// <param name="countAfter">
+    /// Returns how many consumers to wake for an item, given the number already woken for it.
+    /// </param>
     private void Wake(Func<int, int> countAfter)
     {
         foreach (var (marker, (revision, woken)) in _free.OrderBy(item => item.Value.Revision).ToList())

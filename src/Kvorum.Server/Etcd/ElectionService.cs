@@ -6,7 +6,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>etcd's Election service: one leader under a name, with a value that all can see.</summary>
+/// <summary>etcd's Election service: elects one leader per name, and publishes the leader's value.</summary>
 internal sealed class ElectionService(EtcdNode node)
 {
     private const string Name = "v3electionpb.Election";
@@ -82,7 +82,7 @@ internal sealed class ElectionService(EtcdNode node)
         return new V3.ResignResponse { Header = node.Header(result.Revision) };
     }
 
-    /// <summary>Tells the leader there is, each of its proclamations, and whoever comes after it.</summary>
+    /// <summary>Streams the current leader, each value that it proclaims, and every later leader.</summary>
     private async Task ObserveAsync(
         MessageReader<V3.LeaderRequest> requests, MessageWriter<V3.LeaderResponse> responses, GrpcCall call)
     {
@@ -125,7 +125,7 @@ internal sealed class ElectionService(EtcdNode node)
         return (leader.Key, found.Revision);
     }
 
-    /// <summary>Until the leader's key is deleted.</summary>
+    /// <summary>Streams each new value of the leader's key until the key is deleted.</summary>
     private async Task FollowAsync(
         MessageWriter<V3.LeaderResponse> responses, byte[] key, long fromRevision, GrpcCall call)
     {
@@ -145,7 +145,7 @@ internal sealed class ElectionService(EtcdNode node)
 
             if (events.Count == 0)
             {
-                return; // Compacted: whoever leads now is read anew.
+                return; // The revision was compacted, so the caller reads the current leader again.
             }
         }
     }
@@ -157,7 +157,7 @@ internal sealed class ElectionService(EtcdNode node)
         await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Writes the leader's value, while it is the leader.</summary>
+    /// <summary>Writes the leader's value, or fails if it is no longer the leader.</summary>
     private static async Task<long> PutAsync(
         ReadOnlyMemory<byte> key, long createRevision, long lease, ByteString value, GrpcCall call)
     {

@@ -10,7 +10,7 @@ namespace Kvorum.Server.Etcd;
 /// <summary>All of etcd's services on one node.</summary>
 internal static class EtcdApi
 {
-    /// <summary>Takes gRPC calls and those of the JSON gateway out of the pipeline; all else goes on.</summary>
+    /// <summary>Adds middleware that handles gRPC and JSON gateway calls, and passes other requests on.</summary>
     public static void UseEtcd(
         this IApplicationBuilder app, ServerContext context, Func<SelfReport> health, ILogger logger)
     {

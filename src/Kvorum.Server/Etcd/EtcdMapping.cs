@@ -4,7 +4,9 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>Requests of etcd's interface to commands and queries, and results back; checked on the way in.</summary>
+/// <summary>
+/// Validates etcd requests and converts them to commands and queries. Converts results to etcd responses.
+/// </summary>
 internal static class EtcdMapping
 {
     public static RangeQuery ToQuery(V3.RangeRequest request)
@@ -65,7 +67,8 @@ internal static class EtcdMapping
     }
 
     /// <summary>
-    /// Whether a transaction that only reads is content with what this node has: it reads, and says so of every range.
+    /// Whether a transaction can be served by a local read: it has at least one range, and nothing but serializable
+    /// ranges.
     /// </summary>
     public static bool IsSerializable(V3.TxnRequest request)
     {
@@ -119,7 +122,7 @@ internal static class EtcdMapping
         return response;
     }
 
-    /// <param name="request">Says of which kind each answer is.</param>
+    /// <param name="request">Determines the type of each operation's response.</param>
     public static V3.TxnResponse ToTxnResponse(
         in CommandResult result, V3.TxnRequest request, V3.ResponseHeader header)
     {
@@ -141,7 +144,7 @@ internal static class EtcdMapping
 
     private static V3.ResponseOp ToPb(object result, V3.RequestOp operation)
     {
-        // Inside a transaction a header has the revision only, and is always there: clients look into it.
+        // A nested response's header has only the revision. It must be present, because clients read it.
         var header = new V3.ResponseHeader { Revision = RevisionOf(result) };
         return (operation.RequestCase, result) switch
         {
@@ -185,8 +188,8 @@ internal static class EtcdMapping
     }
 
     /// <summary>
-    /// The revision an operation ran at: before the first write that of the state before. A nested transaction tells
-    /// none.
+    /// Returns the revision at which an operation ran. Operations before the first write report the previous revision,
+    /// and a nested transaction reports 0.
     /// </summary>
     private static long RevisionOf(object result) => result switch
     {
@@ -248,7 +251,7 @@ internal static class EtcdMapping
                 + $"{(int)compare.Target}");
         }
 
-        // What is not set reads as 0 and empty, as in etcd, also when another field of the union is.
+        // As in etcd, an unset field compares as 0 or empty, even if another field of the oneof is set.
         return new Compare(compare.Key.Memory, target, comparison)
         {
             RangeEnd = compare.RangeEnd.Memory,

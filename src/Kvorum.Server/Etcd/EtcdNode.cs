@@ -5,7 +5,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>What all of etcd's services need of the node: headers, whether there is a leader.</summary>
+/// <summary>Helpers shared by all etcd services: response headers, and checks for a leader and impairment.</summary>
 internal sealed class EtcdNode(ServerContext context)
 {
     private readonly CallGuards _guards = new(context);
@@ -30,7 +30,7 @@ internal sealed class EtcdNode(ServerContext context)
         };
     }
 
-    /// <summary>A caller that asks for a leader does not want to wait for one.</summary>
+    /// <summary>Fails the call at once if it requires a leader and none is known.</summary>
     public void RequireLeaderIfAsked(GrpcCall call)
     {
         if (Status.Leader is null && call.RequiresLeader)
@@ -40,28 +40,28 @@ internal sealed class EtcdNode(ServerContext context)
     }
 
     /// <summary>
-    /// The same for a call that lasts: it ends when no leader has been known for three election timeouts. One that
-    /// begins in the middle of an election waits as well: clients come here from the leader that died, and take a
-    /// refusal for final. The caller disposes what it gets.
+    /// If a long-running call requires a leader, ends it once none has been known for three election timeouts. A call
+    /// that begins during an election gets that time too, because clients fail over here from a dead leader and treat a
+    /// rejection as final. The caller disposes the result.
     /// </summary>
     public IDisposable? GuardLeaderIfAsked(GrpcCall call) =>
         call.RequiresLeader ? _guards.Add(call, needsLeader: true) : null;
 
     /// <summary>
-    /// Ends a call that waits for changes while this node is impaired and would not see them. Clients resume on another
-    /// endpoint after Unavailable, unless its text is "no leader". The caller disposes what it gets.
+    /// Ends a call that waits for changes if this node becomes impaired and would miss them. Clients resume on another
+    /// endpoint after Unavailable, unless its text is "no leader". The caller disposes the result.
     /// </summary>
-    /// <exception cref="NodeImpairedException">It is impaired already.</exception>
+    /// <exception cref="NodeImpairedException">The node is already impaired.</exception>
     public IDisposable GuardAgainstImpairment(GrpcCall call, Action? onCompacted = null) =>
         Status is { IsRefusing: true } status
             ? throw new NodeImpairedException(status.Impairment)
             : _guards.Add(call, needsLeader: false, onCompacted);
 
     /// <summary>
-    /// Counts the creation of a watcher as a request. It waits for its turn, because clients create all their watchers
-    /// again when they reconnect, and take a refusal as final.
+    /// Counts the creation of a watcher against the user's request rate. Over the limit it waits instead of failing,
+    /// because clients recreate all their watchers when they reconnect, and treat a rejection as final.
     /// </summary>
-    /// <returns>Null, or the rate of zero that refuses it.</returns>
+    /// <returns>Null once the watcher is admitted; the exceeded quota if the rate limit is zero.</returns>
     public async Task<QuotaExcess?> WaitForWatcherTurnAsync(GrpcCall call)
     {
         call.Memory.Tenant.CountRequest();
@@ -77,7 +77,8 @@ internal sealed class EtcdNode(ServerContext context)
     }
 
     /// <summary>
-    /// Clients take a confirmed watch as proof of a leader, so it waits for one, or for its guard to end the call.
+    /// If the call requires a leader, waits until one is known or the call ends. Clients treat a confirmed watch as
+    /// proof that there is a leader.
     /// </summary>
     public async Task WaitForLeaderIfAskedAsync(GrpcCall call)
     {

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>The version of etcd whose interface this is: clients switch features on by it.</summary>
+/// <summary>The etcd version that Kvorum reports. Clients enable features based on it.</summary>
 internal static class EtcdVersion
 {
     public const string Minor = "3.5";

@@ -19,10 +19,12 @@ internal sealed class IdleConsumers(ServerContext context)
     /// <summary>A queue with a longer name gets an ordinary watch, whose keys the memory budget counts.</summary>
     public const int NameBytesMax = 512;
 
-    /// <summary>Between two calls of <see cref="ConsumerLine{T}.WakeMore"/>.</summary>
+    /// <summary>The interval between calls of <see cref="ConsumerLine{T}.WakeMore"/>.</summary>
     private static readonly TimeSpan WakeInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Each user has its own, so that nobody can take the turns of another user's consumers.</summary>
+    /// <summary>
+    /// One watch per user and queue, so that one user's consumers cannot use up the wake-ups of another's.
+    /// </summary>
     private readonly ConcurrentDictionary<(string? User, Bytes Items), SharedWatch> _watches = new();
 
     /// <returns>The queue for which this watch waits; null for an ordinary watch.</returns>
@@ -39,7 +41,7 @@ internal sealed class IdleConsumers(ServerContext context)
     }
 
     /// <param name="work">Receives the consumer when it is its turn, or is completed with a failure.</param>
-    /// <returns>Leaves the line. It must be called, also after a turn.</returns>
+    /// <returns>An action that ends the wait. It must be called even if the consumer was woken.</returns>
     public Action Join(GrpcCall call, QueueKeys keys, StreamWatcher consumer, ChannelWriter<object> work)
     {
         var (name, own) = ((call.Caller.User?.Name, keys.Items), consumer.Watcher);
@@ -61,7 +63,7 @@ internal sealed class IdleConsumers(ServerContext context)
         public void Wake() => Work.TryWrite(Watcher);
     }
 
-    /// <summary>It runs from the first consumer's arrival until no consumer waits.</summary>
+    /// <summary>One watch on a queue, open from the first consumer's arrival until no consumer waits.</summary>
     private sealed class SharedWatch(QueueKeys keys, long fromRevision, TimeProvider time, Action<SharedWatch> onClosed)
     {
         private readonly Lock _lock = new();
@@ -80,7 +82,7 @@ internal sealed class IdleConsumers(ServerContext context)
                     return null;
                 }
 
-                // The node calls back under its own lock.
+                // The node invokes the callback under its own lock, so the work moves to the thread pool.
                 _watcher ??= call.Watch(
                     new WatchOptions(keys.Watched.From.Memory, keys.Watched.End.Memory, fromRevision),
                     ready => ThreadPool.UnsafeQueueUserWorkItem(_ => Run(() => Take(ready)), state: null));
@@ -116,7 +118,8 @@ internal sealed class IdleConsumers(ServerContext context)
                 }
                 catch (Exception failure)
                 {
-                    Close(consumer => consumer.Work.TryComplete(failure)); // As if its own watcher had failed.
+                    // Fail each consumer as if its own watcher had failed.
+                    Close(consumer => consumer.Work.TryComplete(failure));
                 }
 
                 if (_line.Waiting.Count == 0)

@@ -3,7 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>A watcher for one reader that waits.</summary>
+/// <summary>Wraps a watcher so that a single reader can await its events.</summary>
 internal sealed class KeyChanges : IDisposable
 {
     private readonly SemaphoreSlim _ready = new(0);
@@ -20,7 +20,7 @@ internal sealed class KeyChanges : IDisposable
         _authChanges = call.Caller.OnAuthChanged(() => _ready.Release());
     }
 
-    /// <summary>The next events, at least one; none when what was asked for is compacted.</summary>
+    /// <summary>Waits for the next events. The list is empty only if the requested revision was compacted.</summary>
     public async Task<IReadOnlyList<KeyEvent>> NextAsync(CancellationToken cancel)
     {
         _events.Clear();

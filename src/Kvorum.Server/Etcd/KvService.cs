@@ -47,7 +47,7 @@ internal sealed class KvService(EtcdNode node)
     {
         var txn = EtcdMapping.ToTxn(request, call.Limits.TxnOperations);
 
-        // A session remembers what was answered, also to a transaction that only reads.
+        // Within a session even a read-only transaction is proposed, so that a retry gets the same response.
         var result = txn.IsReadOnly && SessionOf(call) is null
             ? await ReadAsync(txn, request, call).ConfigureAwait(false)
             : await ProposeAsync(txn, request.CalculateSize(), call).ConfigureAwait(false);

@@ -7,12 +7,12 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>etcd's Lease service. Renewals are log entries here, so any member takes them.</summary>
+/// <summary>etcd's Lease service. Unlike in etcd, renewals are log entries, so any member accepts them.</summary>
 internal sealed class LeaseService(EtcdNode node)
 {
     private const string Name = "etcdserverpb.Lease";
 
-    /// <summary>How often another id is drawn when one is taken already.</summary>
+    /// <summary>The maximum number of retries when a random lease id is already in use.</summary>
     private const int DrawsMax = 8;
 
     public IEnumerable<GrpcMethod> Methods()
@@ -103,10 +103,12 @@ internal sealed class LeaseService(EtcdNode node)
         return response;
     }
 
-    /// <summary>A list's size is unknown in advance, so each takes a fixed part of the budget.</summary>
+    /// <summary>
+    /// The memory to reserve for a list: a fixed fraction of the budget, because its size is not known in advance.
+    /// </summary>
     private static long ListBytes(GrpcCall call, int budgetDivisor) => call.Memory.Budget.BytesMax / budgetDivisor;
 
-    /// <summary>A positive id of 63 bits that nobody can guess.</summary>
+    /// <summary>Returns a cryptographically random, positive 63-bit lease id.</summary>
     public static long DrawId()
     {
         Span<byte> bytes = stackalloc byte[8];

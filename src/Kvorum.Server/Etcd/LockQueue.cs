@@ -7,12 +7,12 @@ using Kvorum.Server.Grpc;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// The recipe that locks and elections share, the same as that of etcd's clients, so that both can stand in one queue:
-/// everyone puts a key on a lease under a name, and it is the turn of the key created first.
+/// The wait queue of locks and elections. Each contender puts a leased key under the name, and the oldest key wins.
+/// etcd's clients use the same recipe, so they can contend in the same queue.
 /// </summary>
 internal static class LockQueue
 {
-    /// <summary>The lease of a caller that brings none; nobody renews it.</summary>
+    /// <summary>The TTL of the lease granted to a caller that supplies none. It is never renewed.</summary>
     private const long OwnLeaseSeconds = 60;
 
     /// <summary>Puts the caller's key into the queue. A key that is there already keeps its position.</summary>
@@ -34,14 +34,16 @@ internal static class LockQueue
         var put = new TxnOperation { Put = new Put(key, value) { Lease = lease } };
         var result = await call.ProposeAsync(new Txn([], [put, read], [])).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
-        var done = (TxnResult)result.Detail!; // What a transaction answers that went well.
+        var done = (TxnResult)result.Detail!; // Not null: a successful transaction has a result.
         call.Memory.Overdraw(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
         call.Memory.ReleaseResponse();
         return ((RangeResult)done.Results[^1]).Rows[0];
     }
 
-    /// <summary>Waits until nobody is before the place. A caller that gives up leaves the queue.</summary>
-    /// <returns>The revision at which it was its turn.</returns>
+    /// <summary>
+    /// Waits until the caller's key is first in the queue. A cancelled or unauthorized caller leaves the queue.
+    /// </summary>
+    /// <returns>The revision at which the key was found to be first.</returns>
     public static async Task<long> WaitAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
     {
         try
@@ -76,7 +78,7 @@ internal static class LockQueue
     /// <summary>Every key of the queue.</summary>
     public static RangeQuery Prefix(ReadOnlyMemory<byte> name) => RangeQuery.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Completes when the key is deleted at that revision or later, or that is not known any more.</summary>
+    /// <summary>Waits until the key is deleted at or after the given revision, or that revision is compacted.</summary>
     private static async Task WaitForDeleteAsync(byte[] key, long fromRevision, GrpcCall call)
     {
         using var changes = new KeyChanges(call, new WatchOptions(key, default, fromRevision) { SkipsPuts = true });
@@ -91,7 +93,9 @@ internal static class LockQueue
         return id;
     }
 
-    /// <summary>The lease may have ended while its holder waited.</summary>
+    /// <summary>
+    /// Checks that the caller's key still exists, because its lease may have expired during the wait.
+    /// </summary>
     private static async Task<long> RequirePlaceAsync(KeyValue place, GrpcCall call)
     {
         var query = new RangeQuery(place.Key, default) { KeysOnly = true };
@@ -102,7 +106,10 @@ internal static class LockQueue
             : throw EtcdErrors.Unknown("mutex: session is expired");
     }
 
-    /// <summary>A key that this call did not create stays if it is the first: another call may hold the lock.</summary>
+    /// <summary>
+    /// Deletes the caller's key unless it was written again since. If an earlier call created the key and it is first
+    /// in the queue, it also stays, because that call may hold the lock.
+    /// </summary>
     private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
     {
         var queue = Prefix(name);
@@ -123,7 +130,7 @@ internal static class LockQueue
         }
         catch (KvorumException)
         {
-            // The key ends with its lease.
+            // The key will be deleted when its lease expires.
         }
     }
 }

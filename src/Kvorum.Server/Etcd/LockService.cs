@@ -5,7 +5,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>etcd's Lock service: locks that the server waits for.</summary>
+/// <summary>etcd's Lock service, in which the server waits for a lock on the client's behalf.</summary>
 internal sealed class LockService(EtcdNode node)
 {
     private const string Name = "v3lockpb.Lock";

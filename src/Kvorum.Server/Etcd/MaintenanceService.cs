@@ -8,7 +8,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>etcd's Maintenance service: how a member is, and what an operator does to it.</summary>
+/// <summary>etcd's Maintenance service: member status, alarms, hashes and leadership transfer.</summary>
 internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 {
     private const string Name = "etcdserverpb.Maintenance";
@@ -26,7 +26,7 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 
     private ValueTask<V3.StatusResponse> Status(V3.StatusRequest request, GrpcCall call)
     {
-        // Before the status, so that an alarm which is raised in between is told in etcd's words.
+        // Read the health report first, so that an alarm raised between the two reads is reported in etcd's wording.
         var report = health();
         var status = node.Status;
         var response = new V3.StatusResponse
@@ -57,12 +57,12 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
         return new ValueTask<V3.StatusResponse>(response);
     }
 
-    /// <summary>Answers the alarms that stand, or the one that was raised or lifted.</summary>
+    /// <summary>Lists the active alarms, or raises or clears one and returns it.</summary>
     private async ValueTask<V3.AlarmResponse> AlarmAsync(V3.AlarmRequest request, GrpcCall call)
     {
         if (!Enum.IsDefined(request.Action) || !Enum.IsDefined(request.Alarm))
         {
-            // An unknown action must not lift an alarm, nor an unknown alarm be cut to the number of a known one.
+            // An unknown action must not clear an alarm, and an unknown alarm type must not be cast to a known one.
             throw new GrpcException(
                 GrpcStatusCode.InvalidArgument,
                 $"kvorum: expected an action from 0 to 2 and an alarm from 0 to 2, found {(int)request.Action} and "
@@ -78,7 +78,7 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
             response.Alarms.Add(alarms.Select(ToPb)
                 .Where(alarm => request.Alarm is V3.AlarmType.None || alarm.Alarm == request.Alarm));
         }
-        else if (request.Alarm is not V3.AlarmType.None) // Of no kind there is none to raise or lift.
+        else if (request.Alarm is not V3.AlarmType.None) // Raising or clearing NONE does nothing.
         {
             var alarm = new Alarm(request.MemberID, (AlarmKind)request.Alarm);
             var isRaised = request.Action is V3.AlarmRequest.Types.AlarmAction.Activate;
@@ -97,11 +97,13 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
     private static V3.AlarmMember ToPb(Alarm alarm) =>
         new() { MemberID = alarm.Node, Alarm = (V3.AlarmType)alarm.Kind };
 
-    /// <summary>As etcd writes it, the space at its end too: clients look for parts of it.</summary>
+    /// <summary>
+    /// Formats an alarm exactly like etcd, including the trailing space, because clients match parts of the text.
+    /// </summary>
     private static string TextOf(Alarm alarm) =>
         (alarm.Node == 0 ? "" : $"memberID:{alarm.Node} ") + $"alarm:{StatusRoutes.NameOf(alarm.Kind)} ";
 
-    /// <summary>The engine gives memory back by itself.</summary>
+    /// <summary>Does nothing, because the engine reclaims space automatically.</summary>
     private static ValueTask<V3.DefragmentResponse> Defragment(V3.DefragmentRequest request, GrpcCall call) =>
         new(new V3.DefragmentResponse());
 
@@ -120,7 +122,8 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
         {
             Header = node.Header(result.Revision),
             Hash = result.Hash,
-            CompactRevision = result.CompactedRevision == 0 ? -1 : result.CompactedRevision, // As etcd: none yet.
+            // As in etcd, -1 means that nothing has been compacted.
+            CompactRevision = result.CompactedRevision == 0 ? -1 : result.CompactedRevision,
             HashRevision = result.HashRevision,
         };
     }
@@ -160,7 +163,7 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
         }
     }
 
-    /// <summary>There is no older version to go back to.</summary>
+    /// <summary>Rejects every downgrade, because there is no older etcd version to return to.</summary>
     private static ValueTask<V3.DowngradeResponse> Downgrade(V3.DowngradeRequest request, GrpcCall call)
     {
         if (request.Action is V3.DowngradeRequest.Types.DowngradeAction.Cancel)

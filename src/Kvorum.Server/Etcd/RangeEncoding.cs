@@ -20,13 +20,15 @@ internal static class RangeEncoding
     private const byte ValueTag = 0x2A;
     private const byte LeaseTag = 0x30;
 
-    /// <summary>Of a field with a one-byte tag and a length.</summary>
+    /// <summary>The encoded size of a length-delimited field with a one-byte tag.</summary>
     public static int FieldSize(int length) => 1 + CodedOutputStream.ComputeLengthSize(length) + length;
 
     /// <param name="valueLength">0 to leave the value out.</param>
     public static int SizeOf(in Row row, int valueLength) => FieldSize(ContentSize(row, valueLength));
 
-    /// <summary>Writes a row. If its value is large, the rest is returned, to be sent in slices.</summary>
+    /// <summary>
+    /// Writes a row. A large value and the field after it are returned instead, to be sent in slices.
+    /// </summary>
     public static byte[]? Write(IBufferWriter<byte> output, in Row row, int valueLength)
     {
         var endBytes = valueLength + SizeOf(row.Header.Lease);
@@ -41,7 +43,7 @@ internal static class RangeEncoding
     public static int SizeOfOnly(V3.ResponseHeader header, in Row row) =>
         FieldSize(header.CalculateSize()) + SizeOf(row, row.ValueLength) + SizeOf(1);
 
-    /// <summary>Writes that response as a frame: all of it, or nothing if the value cannot be read.</summary>
+    /// <summary>Writes a one-row response as a gRPC frame. Nothing is written if the value cannot be read.</summary>
     public static void WriteOnly(IBufferWriter<byte> output, V3.ResponseHeader header, in Row row, int size)
     {
         var frame = output.GetSpan(GrpcFraming.HeaderBytes + size);

@@ -43,10 +43,10 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
                 return;
             }
 
-            consistency = Consistency.Local; // This node is current now.
+            consistency = Consistency.Local; // Opening the view has already made this node catch up.
         }
 
-        // A caller that asked for all rows would take a part for all.
+        // Without a limit, a truncated result is an error, because the caller would mistake it for complete.
         var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
         EtcdErrors.Check(request.Limit <= 0 && result.HasMore ? CommandStatus.ResponseTooLarge : result.Status);
         var response = EtcdMapping.ToPb(result, node.Header(result.Revision));
@@ -60,7 +60,9 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
         MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0,
     };
 
-    /// <summary>Encodes a key straight from the engine, unless the response is large or must wait.</summary>
+    /// <summary>
+    /// Sends one key straight from the engine. Returns false if the response is large or must wait for memory.
+    /// </summary>
     private bool TrySend(IEngineView view, ReadOnlySpan<byte> key, HttpContext http, GrpcCall call, FramePipe pipe)
     {
         var header = node.Header(view.Revision);

@@ -50,7 +50,10 @@ internal sealed class RangeReader : IDisposable
         }
     }
 
-    /// <summary>Called before waiting for the client. A small response never does, and so needs no timer.</summary>
+    /// <summary>
+    /// Starts the timer that releases the first view. Called before waiting for the client, so a small response, which
+    /// never waits, needs no timer.
+    /// </summary>
     public void LimitHold() =>
         _timer ??= _time.CreateTimer(_ => Release(), null, HoldMax, Timeout.InfiniteTimeSpan);
 

@@ -20,30 +20,42 @@ namespace Kvorum.Server.Etcd;
 internal sealed class RangeSender(
     HttpContext http, GrpcCall call, MethodCounters? counters, RangeQuery query, RangeReader reader)
 {
-    /// <summary>Written between two flushes, and the size of a message of <c>RangeStream</c>.</summary>
+    /// <summary>The bytes written between two flushes, and the size of a <c>RangeStream</c> message.</summary>
     private const int StepBytes = 256 << 10;
 
     private const int ChunkRowsMax = 8_192;
 
-    /// <summary>gRPC's limit, less the fields beside the rows.</summary>
+    /// <summary>gRPC's message size limit, minus space for the fields other than the rows.</summary>
     private const long MessageBytesMax = int.MaxValue - 1_024;
 
-    /// <summary>A page of a scan. A client with 256 MiB holds several, each encoded and decoded.</summary>
+    /// <summary>
+    /// The page size of a scan. A client with 256 MiB can hold several pages, both encoded and decoded.
+    /// </summary>
     private const long ScanPageBytesMax = 16 << 20;
 
-    /// <summary>Clients round their buffer up to a power of two, so the fields beside the rows must fit too.</summary>
+    /// <summary>
+    /// The size limit of a page's rows. It leaves space for the other fields, because clients round their buffer up to
+    /// a power of two.
+    /// </summary>
     private const long PageBytesMax = RangeQuery.AnswerBytesMax - 1_024;
 
     private const byte RangeResponseTag = 0x0A;
 
-    /// <summary>As in release 0.2, on whose small nodes small clients got small pages.</summary>
+    /// <summary>
+    /// The page size for old clients. As in release 0.2 it scales with the node's memory, so that small clients of
+    /// small nodes still get small pages.
+    /// </summary>
     private static readonly long OldClientPageBytesMax =
         Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12, ScanPageBytesMax, PageBytesMax);
 
-    /// <summary>As one message. With a limit it ends early if it must; without one it is all or nothing.</summary>
+    /// <summary>
+    /// Sends the range as one message. If it does not fit, a query with a limit gets a shorter page, and a query
+    /// without one fails.
+    /// </summary>
     public async Task SendWholeAsync(V3.ResponseHeader header)
     {
-        // etcd's clients get all that they ask for. Kvorum's accept no larger message, and go on after a short page.
+        // etcd's clients get every row they ask for. Kvorum's clients limit the message size, and continue after a
+        // short page.
         var size = call.Metadata(KvorumMetadata.Hints) is { } hints
             ? new Size(query.KeysOnly, PageBytesOf(hints), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
             : new Size(query.KeysOnly, MessageBytesMax);
@@ -59,7 +71,7 @@ internal sealed class RangeSender(
         await SendAsync(reader.Start, size, SummaryOf(end, header), isChunk: false).ConfigureAwait(false);
     }
 
-    /// <summary>As the messages of <c>RangeStream</c>, of which only the last has the header and the count.</summary>
+    /// <summary>Sends the range as <c>RangeStream</c> messages. Only the last has the header and the count.</summary>
     public async Task SendChunksAsync(V3.ResponseHeader header)
     {
         for (var cursor = reader.Start; !cursor.IsDone;)
@@ -67,7 +79,8 @@ internal sealed class RangeSender(
             reader.LimitHold();
             await call.Caller.RequireAsync(Need.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
 
-            // A chunk is one step, so that a slow client waits between messages, where a status can still follow.
+            // Each chunk is written in one step, so a slow client blocks us between messages, where an error status can
+            // still be sent.
             var size = new Size(query.KeysOnly, StepBytes, ChunkRowsMax) { EndsAtLargeValue = true };
             (var end, size) = await MeasureAsync(cursor, size).ConfigureAwait(false);
             await SendAsync(cursor, size, end.IsDone ? SummaryOf(end, header) : new(), isChunk: true)
@@ -135,7 +148,8 @@ internal sealed class RangeSender(
             var step = new FrameStep(output, query.KeysOnly, left);
             reader.Read(ref cursor, ref step);
             left = step.RowsLeft;
-            if (left > 0 || size.Bytes > MemoryCosts.IncludedBytes) // A small response leaves with the trailers.
+            // A small response is flushed together with the trailers.
+            if (left > 0 || size.Bytes > MemoryCosts.IncludedBytes)
             {
                 await WriteAsync(default, step.Bytes, deadline).ConfigureAwait(false);
             }
@@ -151,7 +165,10 @@ internal sealed class RangeSender(
         output.Write(new V3.RangeResponse(summary) { Header = null }.ToByteArray());
     }
 
-    /// <summary>Writes what precedes the rows. A message is the concatenation of its fields.</summary>
+    /// <summary>
+    /// Writes the frame header and the response header. The rows can be appended, because a protobuf message is the
+    /// concatenation of its fields.
+    /// </summary>
     private static void WriteFrameStart(PipeWriter output, V3.RangeResponse summary, int rowBytes, bool isChunk)
     {
         var content = summary.CalculateSize() + rowBytes;
@@ -268,7 +285,7 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Encodes one step's rows. A large value ends it, and is left to the caller.</summary>
+    /// <summary>Encodes the rows of one step. A large value ends the step, and the caller sends it.</summary>
     private struct FrameStep(IBufferWriter<byte> output, bool isKeysOnly, long rows) : IRowVisitor
     {
         public long RowsLeft = rows;

@@ -12,7 +12,7 @@ namespace Kvorum.Server.Etcd;
 /// </summary>
 internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAliveResponse> responses, GrpcCall call)
 {
-    /// <summary>Renewals proposed together.</summary>
+    /// <summary>The maximum number of renewals proposed together.</summary>
     public const int BatchMax = 2_048;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
@@ -27,7 +27,7 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         var next = requests.ReadAsync(stop.Token).AsTask();
         try
         {
-            // A malformed request fails the stream after those before it.
+            // A malformed request fails the stream only after the earlier requests have their responses.
             while (await next.ConfigureAwait(false) is { } request)
             {
                 _batch.Enqueue(request.ID);
@@ -50,7 +50,10 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         }
     }
 
-    /// <summary>The stream itself pays for one renewal, so without memory it goes on with one at a time.</summary>
+    /// <summary>
+    /// Reserves memory for one more renewal. The stream's own reservation covers the first, so when memory is short,
+    /// leases are still renewed one at a time.
+    /// </summary>
     private bool TryGrowBatch()
     {
         var isReserved = _batch.Count < BatchMax
@@ -69,7 +72,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         }
     }
 
-    /// <summary>Renewing twice does no harm, so a change of leader or a full queue does not end the stream.</summary>
+    /// <summary>
+    /// Proposes the batch, and retries after a leader change or a full queue, because renewing twice is harmless.
+    /// </summary>
     private async Task RenewBatchAsync()
     {
         var time = node.Context.Time;

@@ -4,13 +4,13 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>An event in the form that all its watchers are sent. Immutable.</summary>
+/// <summary>A watch event, encoded once for all its watchers. Immutable.</summary>
 internal sealed class SharedEvent
 {
     /// <summary>A larger event is not copied: its values go from the rows straight to the web server.</summary>
     public const int EncodedBytesMax = ServerLimits.SliceBytes;
 
-    /// <summary>This object and its place in <see cref="SharedEvents"/>.</summary>
+    /// <summary>The overhead of this object and its entry in <see cref="SharedEvents"/>.</summary>
     private const int EntryBytes = 160;
 
     public SharedEvent(KeyEvent change, KeyValue? previous)
@@ -35,7 +35,7 @@ internal sealed class SharedEvent
     /// <summary>The event as a field of a watch response; null if it is large.</summary>
     public byte[]? Encoded { get; }
 
-    /// <summary>All memory that it keeps alive.</summary>
+    /// <summary>The total memory that this event keeps alive.</summary>
     public long Bytes => (long)Change.Bytes + PreviousBytes + (Encoded?.Length ?? 0) + EntryBytes;
 
     public V3.Event ToMessage() => new()

@@ -4,8 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// The events that were sent last, so that each is encoded, and its previous value read, once for all watchers. The
-/// node hands the same object to every watcher that keeps up, so that object is the key. Thread-safe.
+/// A cache of recently sent events, so that each is encoded, and its previous value read, once for all watchers. It is
+/// keyed by reference, because all up-to-date watchers receive the same event object. Thread-safe.
 /// </summary>
 internal sealed class SharedEvents(long bytesMax)
 {
@@ -17,7 +17,7 @@ internal sealed class SharedEvents(long bytesMax)
     private readonly Lock _lock = new();
     private readonly Queue<SharedEvent> _oldestFirst = new();
 
-    /// <summary>Events encoded so far, by which tests bound the work.</summary>
+    /// <summary>The number of events encoded so far, for tests.</summary>
     internal long Encodings { get; private set; }
 
     internal long Bytes { get; private set; }

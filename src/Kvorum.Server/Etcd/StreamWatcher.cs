@@ -4,7 +4,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>A watcher as the stream's caller knows it.</summary>
+/// <summary>The state of one watcher on a watch stream: its id, options and progress.</summary>
 internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequest create)
 {
     private readonly long _startRevision = create.StartRevision;
@@ -22,10 +22,10 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public bool IsFragmented { get; } = create.Fragment;
 
-    /// <summary>Nothing waits for it, as far as was seen.</summary>
+    /// <summary>Whether the watcher had no pending events when it was last polled.</summary>
     public bool IsCurrent { get; set; }
 
-    /// <summary>Every event up to it was sent.</summary>
+    /// <summary>The revision up to which all events have been sent.</summary>
     public long Revision { get; set; }
 
     public long ToldAt { get; set; }
@@ -34,10 +34,10 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     public long ToldRevision { get; set; } =
         create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
 
-    /// <summary>Set for one of the <see cref="IdleConsumers"/>.</summary>
+    /// <summary>Stops waiting in <see cref="IdleConsumers"/>; null for an ordinary watcher.</summary>
     public Action? LeaveLine { get; set; }
 
-    /// <param name="isSilent">It gets no events.</param>
+    /// <param name="isSilent">Whether to filter out all events.</param>
     public static WatchOptions OptionsOf(V3.WatchCreateRequest create, ReadOnlyMemory<byte> key, bool isSilent) =>
         new(key, create.RangeEnd.Memory, create.StartRevision)
         {
@@ -52,8 +52,9 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     }
 
     /// <summary>
-    /// Clients resume after the last reported revision, so reporting this one would replay events before the start.
-    /// etcd also withholds the revision just before the start; that one is harmless, and live collections wait for it.
+    /// Whether this revision is too early to report as progress: clients resume after the last reported revision, and
+    /// would get events from before their start. Unlike etcd, we do report the revision just before the start, which is
+    /// harmless and which live collections wait for.
     /// </summary>
     public bool StartsAfter(long revision) => _startRevision > revision + 1;
 }

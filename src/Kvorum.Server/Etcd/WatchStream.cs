@@ -7,8 +7,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// One stream of watchers. A reading half takes requests and queues what there is to do; a writing half alone touches
-/// the watchers and sends. So no answer overtakes another.
+/// One watch stream. A read loop queues the client's requests. Only the write loop touches the watchers and sends
+/// responses, which keeps the responses in order.
 /// </summary>
 internal sealed class WatchStream : IDisposable
 {
@@ -29,25 +29,26 @@ internal sealed class WatchStream : IDisposable
     private readonly WatchWriter _responses;
 
     /// <summary>
-    /// Requests of the caller, watchers with something to take (each at most once), a consumer's turn, and ticks.
+    /// The write loop's queue: client requests, watchers with pending events (each at most once), woken queue
+    /// consumers, and ticks.
     /// </summary>
     private readonly Channel<object> _work =
         Channel.CreateUnbounded<object>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>Room for requests that wait.</summary>
+    /// <summary>Limits the number of queued requests.</summary>
     private readonly SemaphoreSlim _room = new(WatchStreamLimits.AnswersMax);
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
     /// <summary>
-    /// Ids of watchers that ended because what they asked for is compacted. Like etcd, the stream keeps an id until its
-    /// caller cancels it, and answers him.
+    /// Ids of watchers that the server ended, for example after a compaction. As in etcd, an id stays in use until the
+    /// client cancels it, and that cancellation gets a response.
     /// </summary>
     private readonly HashSet<long> _ended = [];
 
     private readonly GrpcCall _call;
 
-    /// <summary>Reused by the watchers of one turn.</summary>
+    /// <summary>An event buffer that all watchers reuse until the next flush.</summary>
     private List<KeyEvent>? _taken;
 
     private long _lastId = -1;
@@ -55,10 +56,15 @@ internal sealed class WatchStream : IDisposable
     private int _servedWatchers;
     private bool _isProgressAsked;
 
-    /// <summary>Every event that was taken from a watcher has been sent, so progress cannot overtake one.</summary>
+    /// <summary>
+    /// True while every event taken from a watcher has been sent, so that a progress report cannot overtake one.
+    /// </summary>
     private bool _isBetweenTurns;
 
-    /// <summary>Clients apply the stream's progress to every watcher, so it is never below what one was told.</summary>
+    /// <summary>
+    /// The lowest revision that the stream's progress may report. Clients apply it to every watcher, so it must not be
+    /// below a revision that any watcher has received.
+    /// </summary>
     private long _toldRevision;
 
     private ITimer? _ticker;
@@ -90,7 +96,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {
-            // The others may compact before the client has reconnected.
+            // Report progress before shutdown, because other nodes may compact before the client reconnects.
             using var patience = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
             NotifyProgress(_node.Revision);
             await FlushAsync(patience.Token).ConfigureAwait(false);
@@ -103,7 +109,7 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Schedules progress notifications after a compaction. Callable from any thread.</summary>
     public void OnCompacted()
     {
         if (Volatile.Read(ref _ticker) is not null)
@@ -125,7 +131,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// A caller that sends no more still wants its events (the JSON gateway's callers end their side at once).
+    /// Queues the client's requests. The stream stays open when they end, because the client still wants its events.
+    /// (JSON gateway clients close their side at once.)
     /// </summary>
     private async Task ReadAsync(MessageReader<V3.WatchRequest> requests, CancellationToken cancel)
     {
@@ -133,7 +140,7 @@ internal sealed class WatchStream : IDisposable
         {
             while (await QueueRequestAsync(requests, cancel).ConfigureAwait(false) is { } bytes)
             {
-                // The next read releases this request's reservation, so a large one must have left the queue.
+                // The next read releases this request's memory, so after a large request, wait for an empty queue.
                 var places = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.AnswersMax : 1;
                 using var deadline = _call.Memory.BeginReceiving();
                 for (var i = 0; i < places; i++)
@@ -163,7 +170,7 @@ internal sealed class WatchStream : IDisposable
         return request.CalculateSize();
     }
 
-    /// <summary>Nothing in it waits for anything but work, memory, the caller's reading and a short pause.</summary>
+    /// <summary>The write loop: handles queued work in batches, and flushes after each batch.</summary>
     private async Task WriteAsync(CancellationToken cancel)
     {
         while (await _work.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
@@ -243,7 +250,7 @@ internal sealed class WatchStream : IDisposable
                 (_isProgressAsked, _progressDelay) = (true, WatchStreamLimits.ProgressDelayMin);
                 break;
             default:
-                break; // As etcd: what it does not know it passes over.
+                break; // As in etcd, unknown requests are ignored.
         }
     }
 
@@ -282,7 +289,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Called by the node. The first call comes before the watcher has an owner, who puts it into the queue himself.
+    /// Called by the node when a watcher has events. The first call comes before the owner is set and is ignored:
+    /// <see cref="CreateAsync"/> queues the watcher itself.
     /// </summary>
     private void OnReady(Watcher watcher)
     {
@@ -317,7 +325,8 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(await turn.ConfigureAwait(false));
         }
 
-        // A client may have logged in at another node without a quorum. Others than Go's log in again when cancelled.
+        // The token may come from another node that had no quorum. Go's client needs a stream error to log in again;
+        // other clients do so when the watcher is cancelled.
         _call.CountRefusal(failure: null);
         var refused = _call.Caller.Refuse(refusal, need);
         return refusal is Refusal.InvalidToken && _call.Caller.HasLocalToken && _call.IsGoClient
@@ -344,7 +353,7 @@ internal sealed class WatchStream : IDisposable
         : create.WatchId != 0 && IsTaken(create.WatchId) ? DuplicateId
         : null;
 
-    /// <returns>Null, or why there is no room for another watcher.</returns>
+    /// <returns>Null, or the reason why a quota or the memory budget rejects another watcher.</returns>
     private async ValueTask<string?> ReserveAsync(int keyBytes)
     {
         await PauseAsync(_call.Memory.WaitForHistoryAsync(_call.Cancel)).ConfigureAwait(false);
@@ -354,7 +363,7 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(excess);
         }
 
-        // Clients retry only a whole stream, which must not cost the watchers that work.
+        // Clients retry only whole streams, so fail the stream, unless that would end working watchers.
         _call.RemoveWatcher();
         var overload = _call.Memory.Budget.Refuse(MemoryUse.Streams);
         if (_watchers.Count == 0 && !_call.IsJson)
@@ -425,7 +434,8 @@ internal sealed class WatchStream : IDisposable
 
         if (!_call.Caller.IsAuthKnown)
         {
-            await _call.Caller.LearnRulesAsync().ConfigureAwait(false); // The stream is older than the first leader.
+            // The stream was opened before this node first saw a leader.
+            await _call.Caller.LearnRulesAsync().ConfigureAwait(false);
         }
 
         while (TakeEvents(watcher) is > 0 and var neededBytes)
@@ -497,7 +507,10 @@ internal sealed class WatchStream : IDisposable
         _work.Writer.TryWrite(watcher.Watcher);
     }
 
-    /// <summary>Other users' logins change the state often, and do not wake the stream.</summary>
+    /// <summary>
+    /// Queues a permission check if the rules changed or the caller's login became invalid. Other users' logins also
+    /// change the state, frequently, and must not wake the stream.
+    /// </summary>
     private void OnAuthChanged()
     {
         var revision = _call.Caller.Auth is { IsEnabled: true } state ? state.Revision : 0;
@@ -544,7 +557,10 @@ internal sealed class WatchStream : IDisposable
         });
     }
 
-    /// <summary>How far all watchers of the stream are; they have all there is.</summary>
+    /// <summary>
+    /// Responds to a progress request with the revision that all watchers have reached. Called when none has pending
+    /// events.
+    /// </summary>
     private void TellProgress()
     {
         var revision = _watchers.Count == 0 ? _node.Revision : long.MaxValue;
@@ -564,7 +580,10 @@ internal sealed class WatchStream : IDisposable
         _responses.Add(new V3.WatchResponse { Header = _node.Header(revision), WatchId = -1 });
     }
 
-    /// <summary>Writes to other keys do not wake the stream, so it looks again, less and less often.</summary>
+    /// <summary>
+    /// Schedules another attempt to report progress, with exponential back-off. Polling is needed because writes to
+    /// unwatched keys do not wake the stream.
+    /// </summary>
     private void RetryProgress()
     {
         _progressRetry?.Dispose();
@@ -574,10 +593,10 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Watchers that ask for it hear now and then how far they are, even when nothing happens. The others never do:
+    /// Sends periodic progress notifications to idle watchers that requested them. Other watchers get none, because
     /// their programs may expect an event in every response.
     /// </summary>
-    /// <param name="revisionMin">A watcher that was last told an older revision does not wait for its interval.</param>
+    /// <param name="revisionMin">A watcher whose last reported revision is lower is notified at once.</param>
     private void NotifyProgress(long revisionMin)
     {
         var time = _node.Context.Time;

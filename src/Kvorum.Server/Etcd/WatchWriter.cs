@@ -31,7 +31,9 @@ internal sealed class WatchWriter(
     /// <summary>Adds a response without events.</summary>
     public void Add(V3.WatchResponse response) => responses.Add(response);
 
-    /// <summary>Reserves memory for whole revisions from the front, which <see cref="AddPrepared"/> sends.</summary>
+    /// <summary>
+    /// Reserves memory for the first events, in whole revisions. <see cref="AddPrepared"/> then sends them.
+    /// </summary>
     /// <returns>The number of events and their cost; no events if that could not be reserved.</returns>
     public (int Count, long Bytes) Prepare(StreamWatcher watcher, List<KeyEvent> events)
     {
@@ -93,7 +95,10 @@ internal sealed class WatchWriter(
         call.Memory.ReleaseResponse();
     }
 
-    /// <summary>A slow stream may be the last to hold a shared event, so each pays in full.</summary>
+    /// <summary>
+    /// The memory to reserve for an event. Each stream reserves the full size, because a slow stream may be the last to
+    /// hold a shared event.
+    /// </summary>
     private long CostOf(SharedEvent next)
     {
         var (own, previous) = ((long)next.Change.Bytes, next.PreviousBytes);

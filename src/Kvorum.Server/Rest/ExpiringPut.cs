@@ -18,7 +18,7 @@ internal static class ExpiringPut
         }
         catch (ClusterVersionException) when (put.TtlSeconds > 0)
         {
-            // Older members know only a grant and a put.
+            // The cluster version is too old for a put with a TTL, so grant a lease and attach the key to it.
         }
 
         await request.Caller.RequireAsync(new Need(Access.User, put)).ConfigureAwait(false);
@@ -36,13 +36,16 @@ internal static class ExpiringPut
         catch (ProblemException e) when (
             grant.Status is CommandStatus.Ok && (session is null || e.Problem == Problem.PreconditionFailed))
         {
-            // No other attempt of this request can have put its key on the lease.
+            // Revoking is safe, because no other attempt of this request can have attached the key to the lease.
             await request.ProposeAsync(new LeaseRevoke(lease)).ConfigureAwait(false);
             throw;
         }
     }
 
-    /// <summary>A retry must name the same lease, or it would count as another request.</summary>
+    /// <summary>
+    /// Chooses the lease id. Within a session it is deterministic, because a retry with another id would count as a
+    /// different request.
+    /// </summary>
     private static long LeaseOf(Put put, SessionStamp? session)
     {
         Span<byte> bytes = stackalloc byte[24];

@@ -5,8 +5,7 @@ using Microsoft.Net.Http.Headers;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// The field <c>value</c> of a form, as the bytes the caller sent; the framework's own reader would replace what is
-/// not UTF-8.
+/// Reads a form's <c>value</c> field as raw bytes. The framework's form reader would replace invalid UTF-8.
 /// </summary>
 internal static class FormValue
 {
@@ -19,7 +18,7 @@ internal static class FormValue
     private const int BoundaryMax = 70;
 
     /// <returns>Null when there is no such field.</returns>
-    /// <exception cref="ProblemException">The body is too large, or no form.</exception>
+    /// <exception cref="ProblemException">The body is too large or is not a form.</exception>
     public static async ValueTask<byte[]?> ReadAsync(HttpContext http)
     {
         var body = await RequestBody.ReadAsync(http).ConfigureAwait(false);

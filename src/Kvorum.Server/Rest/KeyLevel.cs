@@ -4,26 +4,28 @@ using Kvorum.Node;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// What stands directly under a prefix: keys, and one folder for all keys that go on with the same part up to a
-/// delimiter. A folder is jumped over and not read, so that a page costs what it shows.
+/// Lists one level below a prefix, like a directory. Keys that are equal up to the next delimiter form one folder. The
+/// listing skips over a folder's keys, so the cost of a page depends only on the items it shows.
 /// </summary>
-/// <param name="prefixBytes">Delimiters within these do not count.</param>
+/// <param name="prefixBytes">The length of the prefix. Delimiters inside it are ignored.</param>
 internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] delimiter)
 {
-    /// <summary>Rows read at a time where folders are expected: all behind the first one are read in vain.</summary>
+    /// <summary>
+    /// The initial number of rows per read. It is small because the rows after the first folder are discarded.
+    /// </summary>
     private const int StepMin = 8;
 
     /// <param name="Row">Null for a folder.</param>
     /// <param name="Count">Keys in the folder, at most <see cref="RestLimits.FolderKeysMax"/>.</param>
     public readonly record struct Item(byte[] Name, KeyValue? Row, long Count);
 
-    /// <summary>Where to go on behind a key or a folder.</summary>
+    /// <summary>Returns the key at which the listing continues after a key or folder.</summary>
     public static ReadOnlyMemory<byte> After(byte[] name, int prefixBytes, byte[] delimiter) =>
         FolderOf(name, prefixBytes, delimiter) is { } folder
             ? RangeQuery.Prefix(folder).RangeEnd
             : (byte[])[.. name, 0];
 
-    /// <param name="query">The range and the most items.</param>
+    /// <param name="query">The range to list. Its limit is the maximum number of items.</param>
     /// <exception cref="ProblemException">The revision cannot be read.</exception>
     public async Task<(List<Item> Items, long Revision, bool HasMore)> ReadAsync(
         RangeQuery query, Consistency consistency)
@@ -40,7 +42,7 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
             ProblemWriter.Check(found.Status, found.Revision, found.CompactedRevision);
             var revision = query.AtRevision > 0 ? query.AtRevision : found.Revision;
 
-            // This node has answered at this revision: it has it, and needs to ask nobody about it again.
+            // This node now has the revision, so the remaining reads can be local.
             (query, consistency) = (query with { AtRevision = revision }, Consistency.Local);
             byte[]? folder = null;
             foreach (var row in found.Rows)
@@ -69,7 +71,7 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
             var next = After(items[^1].Name, prefixBytes, delimiter);
             if (next.Span is [0])
             {
-                return (items, revision, false); // Nothing comes after a folder of 0xff bytes alone.
+                return (items, revision, false); // No key sorts after a folder whose name is all 0xff bytes.
             }
 
             query = query with { Key = next };
@@ -77,7 +79,7 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
         }
     }
 
-    /// <summary>Null when the key has no further part.</summary>
+    /// <summary>Returns the key's folder; null if there is no delimiter after the prefix.</summary>
     private static byte[]? FolderOf(byte[] key, int prefixBytes, byte[] delimiter)
     {
         var at = key.AsSpan(prefixBytes).IndexOf(delimiter);

@@ -120,7 +120,7 @@ internal static class KeyRoutes
     /// <summary>
     /// Runs one operation if the caller's condition holds; both are decided in one step of the state machine.
     /// </summary>
-    /// <returns>What the operation did.</returns>
+    /// <returns>The operation's result.</returns>
     private static async Task<CommandResult> ProposeIfAsync(
         HttpContext http, Compare condition, TxnOperation operation, SessionStamp? session)
     {

@@ -4,7 +4,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Lists of strings: <c>/keys/{key}</c>, with the answers that interface fixes word by word.</summary>
+/// <summary>
+/// Serves lists of strings at <c>/keys/{key}</c>. The error texts are part of that API and must not change.
+/// </summary>
 internal static class KeysRoutes
 {
     private const string NotValid = "The request is not valid";
@@ -68,7 +70,7 @@ internal static class KeysRoutes
         http.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
-    /// <returns>Null with the error's text when the body is not exactly one of the three requests.</returns>
+    /// <returns>Null, with the error text set, unless the body is a valid PUT, APPEND or DELETE request.</returns>
     private static Command? Parse(byte[] key, ReadOnlyMemory<byte> body, out string error)
     {
         error = NotValid;

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Who leads, and another one shall: <c>/v1/leader</c>.</summary>
+/// <summary>Shows the leader and transfers leadership: <c>/v1/leader</c>.</summary>
 internal sealed class LeaderRoutes(MemberDirectory directory)
 {
     public RestRoute[] Routes() =>
@@ -25,7 +25,8 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         if (to is null || to != directory.Status.Leader)
         {
             await TransferAsync(to, http).ConfigureAwait(false);
-            await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false); // So that the answer names it.
+            // Catch up, so that the response names the new leader.
+            await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false);
         }
 
         await AnswerAsync(http).ConfigureAwait(false);
@@ -40,7 +41,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         }
         catch (OutcomeUnknownException) when (directory.Status.Leader is { } leader)
         {
-            // Nothing is lost when leadership stays, so it is told as it is now.
+            // A failed transfer is harmless, so report the outcome based on the current leader.
             if (to is null ? leader == before : leader != to)
             {
                 throw new ProblemException(Problem.NotTakenOver, WhoLeads(to, leader, leader == before));

@@ -8,9 +8,9 @@ namespace Kvorum.Server.Rest;
 
 /// <summary>Keys by prefix, page by page at one revision: <c>GET /v1/kv</c>.</summary>
 /// <remarks>
-/// A page first reads the keys and then the values one by one at the same revision, until the page is full in bytes: so
-/// no more than a page's bytes are copied, however large the values are. Values are read locally; what a revision holds
-/// does not change, and this node had it when it answered with the keys.
+/// A page reads the keys first, and then their values one by one until it reaches its size limit. This bounds the
+/// copied bytes however large the values are. The values can be read locally, because a revision never changes and this
+/// node already had it for the keys.
 /// </remarks>
 internal static class ListRoute
 {
@@ -60,7 +60,7 @@ internal static class ListRoute
         await SendAsync(http, body, revision).ConfigureAwait(false);
     }
 
-    /// <summary>One level of the keys: costs what is shown, however much is below.</summary>
+    /// <summary>Lists one level of keys and folders, without reading all keys inside the folders.</summary>
     private static async Task GetFoldersAsync(HttpContext http, QueryOptions options, RangeQuery query)
     {
         var level = new KeyLevel(ClientRequest.Of(http), options.Prefix.Length, options.Delimiter);
@@ -110,7 +110,10 @@ internal static class ListRoute
         return read.Rows[0];
     }
 
-    /// <summary>Reserves first, because the buffer cannot wait. A wait is for the likely size of the page.</summary>
+    /// <summary>
+    /// Reserves memory for a row and writes it; the buffer itself cannot wait for memory. If a wait is needed, it
+    /// reserves the estimated size of the whole page.
+    /// </summary>
     /// <returns>How many bytes the key and its value have.</returns>
     private static async ValueTask<int> AddItemAsync(
         HttpContext http, Utf8JsonWriter json, KeyValue row, int rowsLeft, QueryOptions options)
@@ -123,7 +126,7 @@ internal static class ListRoute
         if (heldBytes > MemoryCosts.IncludedBytes / 2 && !memory.Response.TryGrow(neededBytes))
         {
             var restBytes = Math.Min((long)rowsLeft * (rowBytes + MemoryCosts.RowBytes), RestLimits.PageBytesMax);
-            var keysBytes = memory.Response.Bytes; // At least what the listed keys take.
+            var keysBytes = memory.Response.Bytes; // The current reservation covers at least the listed keys.
             await memory.Response.GrowAsync(
                 Math.Min(keysBytes + neededBytes + restBytes, memory.Budget.ReservationBytesMax),
                 keysBytes + heldBytes + MemoryCosts.WaiterBytes, http.RequestAborted).ConfigureAwait(false);
@@ -139,7 +142,10 @@ internal static class ListRoute
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    /// <summary>Escapes can make the text six times as long as its keys and values, so both are limited.</summary>
+    /// <summary>
+    /// Whether the page can take another item. Both the data and the JSON text are limited, because escaping can make
+    /// the text six times as long.
+    /// </summary>
     private static bool HasRoom(HttpContext http, Utf8JsonWriter json, long bytes) =>
         bytes < RestLimits.PageBytesMax && json.BytesCommitted < RequestMemory.Of(http).Budget.BytesMax / 2;
 
@@ -215,7 +221,7 @@ internal static class ListRoute
 
         if (!IsByKey(options))
         {
-            // Other orders have no place to go on from but their beginning.
+            // Only key order can resume at a key. Other orders read from the start and skip the earlier pages.
             var limit = (long)cursor.Passed + options.Limit;
             return limit <= RangeQuery.LimitMax
                 ? query with { Limit = limit }
@@ -230,7 +236,7 @@ internal static class ListRoute
             : query with { Key = (byte[])[.. cursor.LastKey, 0] };
     }
 
-    /// <returns>How many of <paramref name="rows"/> were passed, the skipped ones included.</returns>
+    /// <returns>The index in <paramref name="rows"/> after the last row written.</returns>
     private static async Task<int> WriteItemsAsync(
         HttpContext http,
         Utf8JsonWriter json,
@@ -249,7 +255,7 @@ internal static class ListRoute
                 var read = await ReadRowAsync(http, row.Key, revision).ConfigureAwait(false);
                 if (read.Status is not CommandStatus.Ok && index > skipped)
                 {
-                    break; // Compacted meanwhile: this page is right, the next one says what happened.
+                    break; // Compacted meanwhile. The rows so far are valid, and the next page reports the error.
                 }
 
                 ProblemWriter.Check(read.Status, read.Revision, read.CompactedRevision);

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Who holds and who waits: <c>/v1/locks</c> and <c>/v1/queues</c>.</summary>
+/// <summary>Lists locks with their holders and waiters, and queues: <c>/v1/locks</c> and <c>/v1/queues</c>.</summary>
 internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 {
     public RestRoute[] Routes() =>
@@ -56,7 +56,7 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();
 
-            // After the view is open, so that the permissions are at least as new as its rows.
+            // Check permissions after opening the view, so that they are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
             scan.Step(view, new TenantSight(request.Caller), NameScan<T>.StepRowsMax);
         }

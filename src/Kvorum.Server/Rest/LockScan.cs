@@ -11,21 +11,25 @@ namespace Kvorum.Server.Rest;
 internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<LockReport>(prefix, from, itemsMax, marks, time)
 {
-    /// <summary>The most contenders of one lock that are described.</summary>
+    /// <summary>The maximum number of contenders listed per lock.</summary>
     public const int ContendersMax = 100;
 
-    /// <summary>The most contenders before a holder whose deletions are looked up.</summary>
+    /// <summary>
+    /// The maximum number of earlier contenders that are examined to find when a holder acquired its lock.
+    /// </summary>
     private const int PredecessorsMax = 1_000;
 
     private const int ClaimBytesMax = 4_096;
     private const int IdLengthMax = 32;
 
-    /// <summary>Roughly, of a contender's numbers and times in JSON.</summary>
+    /// <summary>The approximate JSON size of a contender's numbers and times.</summary>
     private const int ContenderBytes = 256;
 
     private static readonly string[] Kinds = ["lock", "semaphore", "reader-writer-lock", "election"];
 
-    /// <summary>A read of the past also walks deleted keys, which no count of rows bounds.</summary>
+    /// <summary>
+    /// The time limit for reading history. The row limit is not enough, because such reads also pass over deleted keys.
+    /// </summary>
     private static readonly TimeSpan HistoryTimeMax = TimeSpan.FromSeconds(1);
 
     private TimeSpan _historyTime;
@@ -64,7 +68,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
     private static string HexOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
 
-    /// <summary>Tickets are under KIND/NAME/.</summary>
+    /// <summary>
+    /// Extracts the kind of lock from a folder that ends in KIND/NAME/, as those of Kvorum.DistributedLock do.
+    /// </summary>
     private static string? KindIn(byte[] folder) =>
         Encoding.Latin1.GetString(folder).Split('/') is [.., var kind, _, _] && Kinds.Contains(kind) ? kind : null;
 
@@ -87,7 +93,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
     private static partial Regex TicketId();
 
-    /// <returns>The oldest of the matching places, in order, and the number of all that match.</returns>
+    /// <returns>The oldest matching contenders, oldest first, and the total number of matches.</returns>
     private (List<Place> Oldest, int Count) PlacesAt(
         IEngineView view, byte[] folder, long revision, int keptMax, Func<Place, bool> matches)
     {
@@ -116,7 +122,10 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         return ([.. kept.Select(one => one.Element)], count);
     }
 
-    /// <summary>A candidate's claim is beside the folder, in a key that the caller may be unable to read.</summary>
+    /// <summary>
+    /// Reads a contender's claim and value. An election candidate's claim is in a key outside the folder, which the
+    /// caller may not be permitted to read.
+    /// </summary>
     private (ClientClaim? Claim, EncodedBytes? Value) Read(
         IEngineView view, TenantSight sight, byte[] folder, Place place)
     {
@@ -132,7 +141,10 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         return (claim, hasValue ? EncodedBytes.Of(own.Value, ValueBytesMax) : null);
     }
 
-    /// <summary>A holder that had to wait got its turn when enough of those before it were deleted.</summary>
+    /// <summary>
+    /// Finds when a holder acquired the lock. If it had to wait, that is when enough earlier contenders had been
+    /// deleted.
+    /// </summary>
     private RevisionTime HeldSince(IEngineView view, byte[] folder, Place holder, int limit)
     {
         if (_historyTime >= HistoryTimeMax)

@@ -4,10 +4,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Who is a member: <c>/v1/members</c> and what is below it.</summary>
+/// <summary>Lists and changes members: <c>/v1/members</c> and its sub-routes.</summary>
 /// <remarks>
-/// Every change is asked for by names and may be repeated: what is so already is answered with success, so that a
-/// caller whose connection broke asks again.
+/// Requests identify members by name and are safe to retry after a broken connection. An addition, promotion or
+/// replacement that is already in effect succeeds.
 /// </remarks>
 internal sealed class MembersRoutes(MemberDirectory directory)
 {
@@ -28,7 +28,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await JsonResponse.SendAsync(http, MembersJson.ReportOf(directory)).ConfigureAwait(false);
     }
 
-    /// <summary>Adds a node: it joins as a learner and is promoted by itself once it is in sync.</summary>
+    /// <summary>Adds a node. It joins as a learner and by default is promoted once it has caught up.</summary>
     private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
@@ -48,7 +48,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
 
-    /// <summary>Makes a learner that is in sync a voter.</summary>
+    /// <summary>Promotes a learner that has caught up to a voter.</summary>
     private async Task PromoteAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
@@ -76,7 +76,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
-    /// <summary>Puts a new node in the place of another one, in one step once the new one is in sync.</summary>
+    /// <summary>Replaces a member with a new node, in one step once the new node has caught up.</summary>
     private async Task ReplaceAsync(HttpContext http, RequestTarget target)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
@@ -99,8 +99,8 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     }
 
     /// <summary>
-    /// The new one is a member already: a success only when it has the place or is in line for it; a learner gets in
-    /// line, and a voter has no place to take.
+    /// Handles a replacement whose new node is already a member. It succeeds if that replacement is done or pending.
+    /// Otherwise a learner becomes the replacement, and a voter is rejected.
     /// </summary>
     private async Task ReplaceByMemberAsync(HttpContext http, string oldName, MemberAddress there, bool isDryRun)
     {
@@ -221,7 +221,9 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         await AnswerAsync(http, isDryRun, member, plan).ConfigureAwait(false);
     }
 
-    /// <summary>The refusal with the quorum that would have resulted, when the node still tells it.</summary>
+    /// <summary>
+    /// Builds the error for a refused change, including the resulting quorum if a dry run can still compute it.
+    /// </summary>
     private async Task<ProblemException> RefusalAsync(
         MemberChange change, MemberChangeRefusedException refused, HttpContext http)
     {
@@ -232,7 +234,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         }
         catch (KvorumException)
         {
-            // The reason is known; what it would have come to is an addition.
+            // The plan is optional, so report the refusal without it.
         }
 
         return Refusal(refused.Message, plan, change.New);

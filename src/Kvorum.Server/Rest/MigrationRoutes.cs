@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Shows a migration into this cluster and takes its steps: <c>/v1/migration</c>.</summary>
+/// <summary>Shows and advances a migration into this cluster: <c>/v1/migration</c>.</summary>
 internal sealed class MigrationRoutes(ServerContext context)
 {
     public RestRoute[] Routes() =>
@@ -26,7 +26,7 @@ internal sealed class MigrationRoutes(ServerContext context)
         var limits = CommandLimits.Ceiling;
         var body = await RequestBody.ReadAsync(http, MemoryCosts.BodyCopies, limits.CommandBytes).ConfigureAwait(false);
 
-        // The sender is whoever authenticated, never one that the body names.
+        // The identity must come from authentication, so reject a command that carries its own.
         if (!CommandCodec.TryDecode(body, out var command)
             || command is not MigrationCommand { Identity: null, Session: null })
         {

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Finds structures that live under <c>NAME/</c> by the shape of their keys, step by step. Each is described from a
-/// single view, and only if the caller may read all of it.
+/// Scans incrementally for locks or queues, which it recognizes by the pattern of their keys under <c>NAME/</c>. Each
+/// is described from a single view, and only if the caller may read all its keys.
 /// </summary>
 /// <param name="from">The first key to examine; empty for all.</param>
 internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
@@ -13,15 +13,18 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>A listing ends once its names and values exceed this.</summary>
     public const int BytesMax = 256 << 10;
 
-    /// <summary>Of a value, only the beginning is shown.</summary>
+    /// <summary>Values are truncated to this length in the listing.</summary>
     protected const int ValueBytesMax = 256;
 
-    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
+    /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
     public const int StepRowsMax = 4_096;
 
     private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>A small store gets longer, so that it is listed in full even on a busy machine.</summary>
+    /// <summary>
+    /// The longer time limit that applies while few rows have been read, so that a small store is listed in full even
+    /// on a busy machine.
+    /// </summary>
     private static readonly TimeSpan FewRowsTimeMax = TimeSpan.FromSeconds(3);
 
     private readonly long _began = time.GetTimestamp();
@@ -37,7 +40,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>The key at which the next step begins; null at the end.</summary>
     public byte[]? Next { get; private set; } = from;
 
-    /// <summary>There is another name, and no room for it.</summary>
+    /// <summary>Whether another name was found that does not fit in the listing.</summary>
     public bool IsFull { get; private set; }
 
     /// <summary>Whether the listing ends here: it is complete, full or out of time.</summary>
@@ -50,12 +53,14 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>The most rows that are read to describe one name.</summary>
     public int NameRowsMax { get; init; } = 250_000;
 
-    /// <summary>Whether the rows of the name being described are used up.</summary>
+    /// <summary>Whether the row limit for the current name has been exceeded.</summary>
     protected bool IsPartial => Rows - _rowsBeforeName > NameRowsMax;
 
     protected TimeProvider Time => time;
 
-    /// <summary>Reads up to the next new name and describes it, or else <paramref name="rowsMax"/> rows.</summary>
+    /// <summary>
+    /// Finds and describes the next name, or stops after <paramref name="rowsMax"/> rows without one.
+    /// </summary>
     public void Step(IEngineView view, TenantSight sight, int rowsMax)
     {
         var (start, rowsEnd) = (Next ?? [], Rows + rowsMax);
@@ -88,13 +93,15 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
         }
     }
 
-    /// <returns>The length of NAME; -1 if this is no key of such a structure.</returns>
+    /// <returns>The length of NAME in the key; -1 if the key does not match the pattern.</returns>
     protected abstract int NameLengthOf(in Row row);
 
-    /// <param name="folder">NAME/.</param>
+    /// <param name="folder">The key prefix <c>NAME/</c>.</param>
     protected abstract T Describe(IEngineView view, TenantSight sight, byte[] folder);
 
-    /// <summary>Where to continue instead of at this key, if those up to there cannot reveal another name.</summary>
+    /// <summary>
+    /// Returns the key at which to continue. An override may skip keys that cannot belong to a new name.
+    /// </summary>
     protected virtual byte[] Skip(byte[] key) => key;
 
     protected bool IsDescribed(ReadOnlySpan<byte> folder) => _seen.Contains(Convert.ToBase64String(folder));
@@ -132,11 +139,13 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     protected RevisionTime TimeOf(long revision, bool isExact = true) =>
         marks.Of(revision) is { } mark
             ? new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), isExact && mark.IsPrecise)
-            : new(revision, time.GetUtcNow(), isExact); // It is being applied.
+            : new(revision, time.GetUtcNow(), isExact); // The revision is being applied right now.
 
     protected void Charge(int bytes) => _bytes += bytes;
 
-    /// <summary>Where to continue after the key that revealed a name: at a nested name, or after the folder.</summary>
+    /// <summary>
+    /// Returns the key at which to continue after describing a name: a nested name's key, or the end of the folder.
+    /// </summary>
     private byte[] Past(IEngineView view, byte[] folder, byte[] key)
     {
         var next = RangeQuery.Prefix(folder).RangeEnd.ToArray();

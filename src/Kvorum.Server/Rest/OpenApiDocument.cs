@@ -3,7 +3,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// The description of everything the client port answers: <c>GET /openapi.json</c>, kept by hand, held by a test.
+/// Serves <c>GET /openapi.json</c>, which describes the client port's routes. It is written by hand and checked by a
+/// test.
 /// </summary>
 internal static class OpenApiDocument
 {

@@ -6,13 +6,13 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Where a list goes on: at which revision, after which key (in key order) or after how many items (in other orders),
-/// and how many items there are in all. Opaque to callers.
+/// The opaque continuation token of a listing: its revision, its total count, and the last key (in key order) or the
+/// number of items already returned (in other orders).
 /// </summary>
 /// <remarks>
-/// Layout before base64url, numbers big-endian: version (1 byte, 1), revision (8), count (8), items passed (4), digest
-/// of prefix, order and delimiter (8), last key (the rest). Nothing secret: a forged one reads what its forger may
-/// read anyway.
+/// Layout before base64url, big-endian: version (1 byte, 1), revision (8), count (8), items returned (4), digest of
+/// prefix, order and delimiter (8), last key (the rest). It is not signed, because a forged cursor grants no additional
+/// access.
 /// </remarks>
 internal sealed record PageCursor(long Revision, long Count, int Passed, ulong Digest, byte[] LastKey)
 {
@@ -31,7 +31,7 @@ internal sealed record PageCursor(long Revision, long Count, int Passed, ulong D
         return Base64Url.EncodeToString(bytes);
     }
 
-    /// <returns>Null when the text is no cursor of this version.</returns>
+    /// <returns>Null if the text is not a cursor of this layout version.</returns>
     public static PageCursor? Decode(string text)
     {
         if (!KeyText.TryFromBase64(text, out var bytes)
@@ -50,7 +50,7 @@ internal sealed record PageCursor(long Revision, long Count, int Passed, ulong D
         return cursor is { Revision: > 0, Count: >= 0, Passed: >= 0 } ? cursor : null;
     }
 
-    /// <summary>Ties a cursor to the list it came from.</summary>
+    /// <summary>Hashes the prefix, order and delimiter, which ties a cursor to its query.</summary>
     public static ulong DigestOf(in QueryOptions options)
     {
         var order = options.IsDescending ? (byte)1 : (byte)0;

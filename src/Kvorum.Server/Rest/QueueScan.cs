@@ -19,7 +19,7 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
 
     protected override byte[] Skip(byte[] key) =>
         NameLengthOf(key) is >= 0 and var length && IsDescribed(key.AsSpan(..(length + 1)))
-            ? [.. key.AsSpan(..^IdLength), (byte)'g'] // After every hexadecimal id.
+            ? [.. key.AsSpan(..^IdLength), (byte)'g'] // 'g' sorts after every hexadecimal id.
             : key;
 
     protected override QueueReport Describe(IEngineView view, TenantSight sight, byte[] folder)
@@ -72,8 +72,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
     }
 
     /// <summary>
-    /// A delay's marker comes with the failed item's new key, which a take then writes again. Release 0.4 writes the
-    /// marker again instead.
+    /// Whether a "taken" marker stands for a retry delay rather than a consumer. A delay's marker is created in the
+    /// same revision as the failed item's new key. Release 0.4 writes the existing marker again instead.
     /// </summary>
     private static bool IsDelay(IEngineView view, byte[] folder, in Row marker)
     {

@@ -10,7 +10,10 @@ namespace Kvorum.Server.Rest;
 /// <summary>Lists, sets and removes quotas: <c>/v1/quotas</c>.</summary>
 internal sealed class QuotaRoutes(RequestGate gate)
 {
-    /// <summary>Keeps a page of the longest prefixes, fully escaped, within what the client accepts.</summary>
+    /// <summary>
+    /// The maximum quotas per page. Even with the longest, fully escaped prefixes, a page then fits the client's size
+    /// limit.
+    /// </summary>
     public const int PageQuotasMax = 1_000;
 
     public RestRoute[] Routes() =>
@@ -103,7 +106,7 @@ internal sealed class QuotaRoutes(RequestGate gate)
             : null;
     }
 
-    /// <summary>What is valid, but probably not what the operator meant.</summary>
+    /// <summary>Returns warnings for a quota that is valid but probably not what the operator meant.</summary>
     private IEnumerable<string> WarningsOf(Quota quota)
     {
         var limits = QuotaLimits.Of(quota).Where(limit => limit.Max is not null).ToList();

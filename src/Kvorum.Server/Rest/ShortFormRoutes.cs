@@ -8,12 +8,14 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// One key in one word: <c>GET /{key}</c> and <c>POST /{key}</c> with a form field <c>value</c>. The leader answers,
-/// and the others redirect to it if the caller can follow. Values are the same bytes as under <c>/v1/kv/</c>.
+/// The short-form API: <c>GET /{key}</c>, and <c>POST /{key}</c> with a form field <c>value</c>. Followers redirect to
+/// the leader if the client can follow the redirect. Values are the same bytes as under <c>/v1/kv/</c>.
 /// </summary>
 internal sealed class ShortFormRoutes(ServerContext context)
 {
-    /// <summary>Never keys of the short form. Such keys stay reachable under <c>/v1/kv/</c>.</summary>
+    /// <summary>
+    /// Paths that are never treated as keys. Keys with these names are reachable under <c>/v1/kv/</c>.
+    /// </summary>
     private static readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> Reserved = FrozenSet.Create(
         StringComparer.Ordinal, "v1", "v3", "keys", "admin", "health", "livez", "readyz", "metrics", "openapi.json",
         "start", "stop", "lab", "dashboard", "version").GetAlternateLookup<ReadOnlySpan<char>>();
@@ -45,7 +47,9 @@ internal sealed class ShortFormRoutes(ServerContext context)
     private async Task ReadAsync(HttpContext http, string key) =>
         await AnswerAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
 
-    /// <exception cref="ProblemException">A probe at a mistyped path would take the missing key for health.</exception>
+    /// <exception cref="ProblemException">
+    /// The key is missing and is named like a health probe. A misconfigured probe would treat the usual 200 as healthy.
+    /// </exception>
     private static async Task<byte[]?> FindAsync(HttpContext http, string key)
     {
         var query = new RangeQuery(Encoding.UTF8.GetBytes(key), default);
@@ -85,7 +89,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
     }
 
     /// <summary>
-    /// Sends the request to the leader, or runs it here, and gives every failure the shape of this interface.
+    /// Redirects the request to the leader or runs it here, and converts failures to this API's error format.
     /// </summary>
     private async Task GuardAsync(HttpContext http, RequestTarget target, Func<HttpContext, string, Task> run)
     {
@@ -147,11 +151,11 @@ internal sealed class ShortFormRoutes(ServerContext context)
     private static ProblemException EmptyKeyOrValue() => new(Problem.EmptyKey, "empty key or value");
 
     /// <summary>The leader's client URL; null if this node serves the request.</summary>
-    /// <exception cref="NoLeaderException">It knows no leader, or has just lost its own leadership.</exception>
+    /// <exception cref="NoLeaderException">This node knows no leader, or has just lost its leadership.</exception>
     private string? RedirectUrlFor(HttpRequest request)
     {
-        // Clients drop their credentials at a redirect to another host. Those of an embedded node may know no address
-        // but that of its application.
+        // Do not redirect with authentication on, because clients drop their credentials at another host. Nor does an
+        // embedded node redirect, because its clients may reach only the application's address.
         var status = context.Status;
         if (status.Role is NodeRole.Leader || context.Options.IsEmbedded || context.Gate.Auth.IsEnabled)
         {
@@ -165,7 +169,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
 
     private static async Task RedirectAsync(HttpContext http, string key, string location)
     {
-        // Probes count a redirect as success, so a follower looks for such a key itself.
+        // Health probes treat a redirect as success, so first check that a key named like a probe exists.
         if (!HttpMethods.IsPost(http.Request.Method) && IsProbeName(key))
         {
             await FindAsync(http, key).ConfigureAwait(false);
@@ -194,7 +198,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
             }
             else if (!KeyText.WriteValue(json, "value", value))
             {
-                // Written by another interface: no text. The extra member says so.
+                // The value is binary, written through another API, so the response marks it as base64.
                 json.WriteString("encoding"u8, "base64"u8);
             }
 

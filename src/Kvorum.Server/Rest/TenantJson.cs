@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>The parts that the documents of quotas and of usage share.</summary>
+/// <summary>JSON helpers shared by the quota and usage responses.</summary>
 internal static class TenantJson
 {
     /// <summary>Responds with one object, charged to the memory budget as it grows.</summary>
@@ -22,7 +22,7 @@ internal static class TenantJson
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    /// <summary>Where a cursor continues; empty at the start.</summary>
+    /// <summary>Decodes a cursor into the position at which a listing continues; empty without a cursor.</summary>
     public static byte[] PositionOf(string? cursor) => KeyText.TryFromBase64(cursor, out var position)
         ? position
         : throw new ProblemException(

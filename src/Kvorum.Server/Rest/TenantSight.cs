@@ -2,7 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Which quotas and whose use an admitted caller may see, by the rules at the time of its creation.</summary>
+/// <summary>
+/// Decides which keys, quotas and usage a caller may see, based on its permissions when this object was created.
+/// </summary>
 internal sealed class TenantSight
 {
     private static readonly KeyPermission[] AllKeys = [new(KeyAccess.Read, new byte[1], new byte[1])];
@@ -14,7 +16,7 @@ internal sealed class TenantSight
 
     private TenantSight() => _isOpen = true;
 
-    /// <summary>As with authentication off.</summary>
+    /// <summary>An instance that may see everything, as when authentication is off.</summary>
     public static TenantSight Open { get; } = new();
 
     /// <inheritdoc cref="AuthUser.Readable"/>
@@ -47,7 +49,10 @@ internal sealed class TenantSight
 
     public bool HasUser(string name) => _isOpen || _user is { IsRoot: true } || _user?.Name == name;
 
-    /// <summary>A quota's use tells of every key under its prefix, so all of them must be readable.</summary>
+    /// <summary>
+    /// Whether the caller may read every key under a prefix. That is required to see its usage, which reflects all
+    /// those keys.
+    /// </summary>
     public bool HasPrefix(ReadOnlyMemory<byte> prefix) => _isOpen
         || (RangeQuery.Prefix(prefix) is var range
             && _user?.Permits(KeyAccess.Read, range.Key.Span, range.RangeEnd.Span) == true);

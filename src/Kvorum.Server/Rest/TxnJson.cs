@@ -20,7 +20,7 @@ internal static class TxnJson
         return new Txn(compares, ReadBranch(root, "then", operationsMax), ReadBranch(root, "else", operationsMax));
     }
 
-    /// <summary>Writes one result of a transaction, named like the operation it answers.</summary>
+    /// <summary>Writes the result of one operation of a transaction, under the operation's name.</summary>
     public static void WriteResult(Utf8JsonWriter json, TxnOperation operation, object result)
     {
         var name = operation switch

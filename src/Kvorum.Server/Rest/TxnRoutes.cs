@@ -83,11 +83,11 @@ internal static class TxnRoutes
             throw new ProblemException(Problem.BadBody, $"Body: {broken}.");
         }
 
-        // The response to a write cannot be refused, so it reserves for the longest text that its rows can have.
+        // An applied write's response cannot be rejected, so reserve memory for worst-case escaping.
         var isWrite = command is not Txn { IsReadOnly: true };
         var copies = isWrite ? MemoryCosts.EscapedCopies : 2;
 
-        // What only reads needs no place in the log, unless its answer is to be repeated to a retry.
+        // A read-only transaction bypasses the log, unless a session must store its response for retries.
         var result = command is Txn { IsReadOnly: true, Session: null } txn
             ? await request.ReadAsync(txn, Consistency.Linearizable, copies).ConfigureAwait(false)
             : await request.ProposeAsync(command, copies).ConfigureAwait(false);

@@ -5,13 +5,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>What fills the store, and who causes the load: <c>/v1/usage</c>.</summary>
+/// <summary>Reports storage by prefix and load by user: <c>/v1/usage</c>.</summary>
 internal sealed class UsageRoutes(RequestGate gate)
 {
     /// <summary>The most prefixes, and the most users, in a response.</summary>
     public const int RowsMax = 1_000;
 
-    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
+    /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
     private const int StepRowsMax = 4_096;
 
     private static readonly TimeSpan PageTimeMax = TimeSpan.FromMilliseconds(500);
@@ -57,7 +57,7 @@ internal sealed class UsageRoutes(RequestGate gate)
         PrefixQuota? QuotaOf(byte[] name) => quotas.GetValueOrDefault(Convert.ToBase64String(name));
     }
 
-    /// <summary>Needs no quorum, so that an overloaded cluster can be diagnosed.</summary>
+    /// <summary>Reports the load by user. It needs no quorum, so that an overloaded cluster can be diagnosed.</summary>
     private Task GetUsersAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
@@ -107,7 +107,7 @@ internal sealed class UsageRoutes(RequestGate gate)
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();
 
-            // After the view is open, so that the permissions are at least as new as its rows.
+            // Check permissions after opening the view, so that they are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
             var sight = new TenantSight(request.Caller);
             scan.Step(view, sight.Readable, StepRowsMax);

@@ -9,7 +9,9 @@ namespace Kvorum.Server.Rest;
 /// <param name="from">The first key to count; empty for all.</param>
 internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, byte[] from)
 {
-    /// <summary>Keys that agree in this many bytes after the prefix form a group, which bounds its name.</summary>
+    /// <summary>
+    /// The maximum length of a group's name after the prefix. Keys that share this many bytes form one group.
+    /// </summary>
     public const int NameBytesMax = 256;
 
     private readonly RangeQuery _range = RangeQuery.Prefix(prefix);
@@ -61,7 +63,10 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
         (Bytes, Keys) = (Bytes + bytes, Keys + 1);
     }
 
-    /// <summary>A delimiter right after the prefix ends no level, or all of /registry/... would be just "/".</summary>
+    /// <summary>
+    /// Creates the group of a key. A delimiter directly after the prefix is skipped; otherwise all of /registry/...
+    /// would be grouped as "/".
+    /// </summary>
     private Group GroupOf(ReadOnlySpan<byte> key)
     {
         var name = key[..Math.Min(key.Length, prefix.Length + NameBytesMax)];
@@ -93,7 +98,7 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
 
         public bool IsKey => isKey;
 
-        /// <summary>Rises with the name.</summary>
+        /// <summary>A number that orders the groups by name.</summary>
         public long Order => order;
 
         public long Bytes { get; set; }

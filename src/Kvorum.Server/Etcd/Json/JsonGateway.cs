@@ -13,7 +13,9 @@ namespace Kvorum.Server.Etcd.Json;
 /// <summary>etcd's JSON gateway: the same methods under <c>/v3/</c>, over HTTP/1.1 or HTTP/2.</summary>
 internal sealed class JsonGateway
 {
-    /// <summary>Browsers can send no token but as a protocol, and want to hear that it is spoken.</summary>
+    /// <summary>
+    /// Browsers can send a token only as a WebSocket subprotocol, and require the server to confirm the protocol.
+    /// </summary>
     private const string TokenProtocol = "Bearer";
 
     private static readonly (string Path, string Method)[] Paths =
@@ -75,7 +77,7 @@ internal sealed class JsonGateway
     private readonly ServerContext _context;
     private readonly ILogger _logger;
 
-    /// <param name="methods">By the path of their gRPC calls; what is not among them answers Unimplemented.</param>
+    /// <param name="methods">The gRPC methods to expose. Any other path returns NotFound.</param>
     public JsonGateway(
         IReadOnlyCollection<CountedMethod> methods, ServerContext context, ILogger logger)
     {
@@ -158,7 +160,7 @@ internal sealed class JsonGateway
         }
     }
 
-    /// <summary>A call whose messages are those of a WebSocket.</summary>
+    /// <summary>Runs a call over a WebSocket.</summary>
     private async Task HandleSocketAsync(HttpContext http, GrpcMethod method, MethodCounters counters)
     {
         CountStarted(method, counters);
@@ -257,7 +259,7 @@ internal sealed class JsonGateway
         await response.BodyWriter.WriteAsync(text.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
     }
 
-    /// <summary>Both the older and the newer shape of an error, in one object.</summary>
+    /// <summary>Writes an error with the fields of both the old and the new gateway format.</summary>
     internal static void WriteError(Utf8JsonWriter json, GrpcStatusCode code, string detail, bool isStream)
     {
         var status = StatusOf(code);

@@ -9,14 +9,19 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Etcd.Json;
 
-/// <summary>Messages as JSON: one object in a body, or, in a stream, one after the other.</summary>
+/// <summary>
+/// Reads and writes messages as JSON in an HTTP body: one object, or a sequence of them for a stream.
+/// </summary>
 internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     : BudgetedPipe(call, isStream ? StreamCopies : 1)
 {
-    /// <summary>A stream's message exists as such, as base64 text, and as that text in the server's buffer.</summary>
+    /// <summary>
+    /// The memory factor of a streamed message, which is held as an object, as base64 text, and again in the web
+    /// server's buffer.
+    /// </summary>
     public const int StreamCopies = 4;
 
-    /// <summary>Answers are JSON, not part of a page: quotes and the like stand as they are.</summary>
+    /// <summary>Uses relaxed escaping, because responses are never embedded in HTML.</summary>
     public static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -58,7 +63,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                         Counters?.CountReceived(text.Length);
                         memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);
 
-                        // Given segments, the parser would rent a buffer, and the pool keep one for each thread.
+                        // Copy to one array. For segmented input the parser rents a buffer, which the pool would then
+                        // retain on each thread.
                         return scanner.HasText ? Parse(text.ToArray(), parser) : null;
                     }
 
@@ -83,8 +89,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         return request ?? parser.ParseFrom(ByteString.Empty);
     }
 
-    /// <summary>The text of a message in slices, each valid until the next one is asked for.</summary>
-    /// <param name="isStream">Wraps it as a stream's result.</param>
+    /// <summary>Encodes a message as JSON in slices. Each slice is valid until the next is requested.</summary>
+    /// <param name="isStream">Whether to wrap the message in a "result" object, as streams do.</param>
     public static IEnumerable<(ReadOnlyMemory<byte> Text, bool IsLast)> Encode(IMessage message, bool isStream)
     {
         var buffer = new ArrayBufferWriter<byte>(1024);
@@ -114,12 +120,12 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         yield return (buffer.WrittenMemory, true);
     }
 
-    /// <summary>One message from its whole text.</summary>
-    /// <exception cref="GrpcException">It is not JSON, or not such a message.</exception>
+    /// <summary>Parses one complete JSON message.</summary>
+    /// <exception cref="GrpcException">The text is not JSON, or does not match the message type.</exception>
     public static TRequest Parse<TRequest>(ReadOnlyMemory<byte> text, MessageParser<TRequest> parser)
         where TRequest : class, IMessage<TRequest>
     {
-        // The end of a message was looked for in UTF-8, so text in a wide encoding is incomplete here.
+        // Reject UTF-16 and UTF-32: the scanner assumes UTF-8 to find a message's end, so such text is incomplete here.
         if (text.Span is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] or [0, 0, 0xFE, 0xFF, ..])
         {
             throw new GrpcException(
@@ -159,8 +165,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     }
 
     /// <summary>
-    /// Kestrel aborts a connection when a write is cancelled, but an HTTP/1.1 client that half-closes expects a proper
-    /// end. Its write therefore gets the grace period of the connection.
+    /// Writes to the response. Kestrel aborts the connection when a write is cancelled, but an HTTP/1.1 client that
+    /// half-closes expects a complete response, so its write may continue for the connection's grace period.
     /// </summary>
     public static ValueTask<FlushResult> WriteAsync(
         HttpContext http, ReadOnlyMemory<byte> text, CancellationToken cancel)
@@ -191,7 +197,10 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         return result;
     }
 
-    /// <summary>A long message is encoded twice, first to measure it: a growing buffer would triple its cost.</summary>
+    /// <summary>
+    /// Encodes a message as one line. A long message is first encoded just to measure it, because a growing buffer
+    /// would triple its memory.
+    /// </summary>
     private static ReadOnlyMemory<byte> Line(IMessage message)
     {
         var length = 0;

@@ -14,7 +14,7 @@ internal struct JsonScanner(RequestLimits limits)
     /// <summary>Bytes scanned, up to the end of the object.</summary>
     public int Length { get; private set; }
 
-    /// <summary>There was something other than white space.</summary>
+    /// <summary>Whether anything other than white space has been scanned.</summary>
     public bool HasText { get; private set; }
 
     public bool IsComplete { get; private set; }

@@ -11,14 +11,13 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Server.Etcd.Json;
 
 /// <summary>
-/// Messages as etcd's gateway takes them: names as in the .proto files or in lowerCamelCase, 64-bit numbers as
-/// numbers or strings, bytes in either alphabet of base64, enums by name or number; what it does not know is passed
-/// over.
+/// Parses JSON like etcd's gateway: field names as in the .proto files or in lowerCamelCase, 64-bit integers as numbers
+/// or strings, bytes in either base64 alphabet, enums by name or number. Unknown fields are ignored.
 /// </summary>
 internal static class MessageJsonReader
 {
     /// <exception cref="GrpcException">
-    /// InvalidArgument: a value does not fit its field, or a text is none.
+    /// InvalidArgument: a value does not fit its field, or a string is not valid Unicode.
     /// </exception>
     public static void Read(JsonElement json, IMessage message)
     {
@@ -28,7 +27,7 @@ internal static class MessageJsonReader
         }
         catch (InvalidOperationException e)
         {
-            // How the framework says of a text it is asked for that it is no UTF-8, or half a surrogate pair.
+            // System.Text.Json throws this for a string with invalid UTF-8 or an unpaired surrogate.
             throw new GrpcException(
                 GrpcStatusCode.InvalidArgument, "Body: expected JSON in UTF-8, found invalid bytes", e);
         }
@@ -160,7 +159,7 @@ internal static class MessageJsonReader
     {
         if (json.ValueKind is JsonValueKind.String)
         {
-            // The usual form needs no copies as a string.
+            // Fast path: decode standard base64 without creating a string.
             var raw = JsonMarshal.GetRawUtf8Value(json)[1..^1];
             var bytes = LargeArray.Allocate((raw.Length + 3) / 4 * 3);
             if (Base64.DecodeFromUtf8(raw, bytes, out _, out var count) is OperationStatus.Done)

@@ -20,7 +20,10 @@ internal static class MessageJsonWriter
         }
     }
 
-    /// <summary>Pauses after each list item and each slice of a value; returns the writer's pending bytes.</summary>
+    /// <summary>
+    /// Writes a message incrementally, yielding the writer's pending byte count after each list item and each slice of
+    /// a value.
+    /// </summary>
     public static IEnumerable<int> WriteInSteps(Utf8JsonWriter json, IMessage message)
     {
         json.WriteStartObject();

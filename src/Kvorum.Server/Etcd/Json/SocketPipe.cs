@@ -17,7 +17,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     private Task? _listening;
     private volatile bool _isClosed;
 
-    /// <summary>The caller said that it has heard enough, or is gone.</summary>
+    /// <summary>Whether the client has closed the socket or disconnected.</summary>
     public bool IsClosed => _isClosed;
 
     /// <exception cref="OperationCanceledException">The caller closed the socket: here that ends the call.</exception>
@@ -63,7 +63,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         throw new OperationCanceledException("The caller closed the socket.");
     }
 
-    /// <summary>From then on only the caller's end is waited for.</summary>
+    /// <summary>Reads the call's only request, and then listens in the background for the client to close.</summary>
     public override async ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
     {
         var request = await ReadAsync(parser, Call.Cancel).ConfigureAwait(false);
@@ -71,8 +71,8 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         return request ?? parser.ParseFrom(ByteString.Empty);
     }
 
-    /// <summary>Says how the call ended, if the caller still listens, and closes.</summary>
-    /// <param name="detail">What went wrong; null for nothing.</param>
+    /// <summary>Sends the call's status if the socket is still open, and closes it.</summary>
+    /// <param name="detail">The error message; null on success.</param>
     public async Task EndAsync(GrpcStatusCode code, string? detail)
     {
         using var patience = new CancellationTokenSource(ServerLimits.DrainTimeout);
@@ -88,10 +88,10 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         }
         catch (Exception failure) when (failure is WebSocketException or OperationCanceledException)
         {
-            // It is gone, or does not read: the connection ends all the same.
+            // The client has disconnected or stopped reading. The socket is aborted below in any case.
         }
 
-        socket.Abort(); // Or a caller that never answers would keep what is still being received.
+        socket.Abort(); // Ends the pending receive even if the client never confirms the close.
         await (_listening ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         socket.Dispose();
     }
@@ -145,7 +145,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     /// <returns>Null when the caller closes.</returns>
     private async ValueTask<ValueWebSocketReceiveResult?> ReceiveAsync(CancellationToken cancel)
     {
-        // Not given up with the call: that would cut the connection before the last words.
+        // The receive ignores the call's token, because cancelling it would abort the socket before the status is sent.
         _receiving ??= socket.ReceiveAsync(_input.GetMemory(ReadBytes), CancellationToken.None).AsTask();
         var part = await _receiving.WaitAsync(cancel).ConfigureAwait(false);
         _receiving = null;

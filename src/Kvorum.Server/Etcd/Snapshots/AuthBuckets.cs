@@ -14,7 +14,7 @@ internal static class AuthBuckets
 
     private static ReadOnlySpan<byte> RevisionKey => "authRevision"u8;
 
-    /// <summary>Empty for a store that never had a user or role.</summary>
+    /// <summary>The rows of the "auth" bucket; empty for a store that never had a user or role.</summary>
     public static IEnumerable<BucketRow> SettingsOf(AuthState auth)
     {
         var revision = new byte[sizeof(ulong)];
@@ -46,7 +46,9 @@ internal static class AuthBuckets
     }));
 
     /// <returns>Null for a store that never had a user or role, which any cluster version can hold.</returns>
-    /// <exception cref="InvalidDataException">Something cannot be kept. Dropping it could open the store.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A user or role cannot be restored. Skipping it could leave the store unprotected.
+    /// </exception>
     public static AuthState? Read(BoltReader file, string path)
     {
         var bytes = 0L;
@@ -106,7 +108,9 @@ internal static class AuthBuckets
         return new AuthUser(NameOf(row), passwordHash, user.Roles, revision);
     }
 
-    /// <summary>etcd stores permissions of unknown types, which allow nothing.</summary>
+    /// <summary>
+    /// Parses a role. It skips permissions of unknown types, which etcd stores but which grant nothing.
+    /// </summary>
     private static AuthRole RoleOf(BucketRow row) => new(NameOf(row),
     [
         .. V3.Role.Parser.ParseFrom(row.Value.Span).KeyPermission.Where(granted => Enum.IsDefined(granted.PermType))

@@ -4,22 +4,25 @@ using System.Numerics;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Checksums of a snapshot's pages, in room that the third page has left. The SHA-256 at the end of a file says whether
-/// it is damaged, these say where. Who does not know them sees an empty list of free pages there.
+/// Checksums of a snapshot's pages, stored in the unused part of the freelist page (the third). The file's SHA-256
+/// detects corruption; these locate it. Other readers see only an empty freelist.
 /// </summary>
 internal sealed class BlockSums
 {
     /// <summary>
-    /// The first pages say how long the file is, which is known last: they are not among those summed.
+    /// The number of leading pages without a checksum. Their content, such as the file's length, is known only at the
+    /// end.
     /// </summary>
     public const int HeadPages = 3;
 
-    /// <summary>Where they stand: behind the header of the third page.</summary>
+    /// <summary>The file offset of the checksum table, which follows the third page's header.</summary>
     public const int Offset = ((HeadPages - 1) * BoltFormat.PageBytes) + BoltFormat.PageHeaderBytes;
 
     private const uint Magic = 0x4B76_4253;
 
-    /// <summary>Magic, pages in a block, blocks, checksum of all this.</summary>
+    /// <summary>
+    /// The table's header: magic, pages per block, block count and the table's own checksum (u32 each).
+    /// </summary>
     private const int TableHeaderBytes = 16;
 
     private const int TableBytesMax = BoltFormat.PageBytes - BoltFormat.PageHeaderBytes;
@@ -28,7 +31,9 @@ internal sealed class BlockSums
     private readonly List<uint> _pages = [];
     private int _headPages;
 
-    /// <summary>Takes whole pages in order, from the first one of the file on.</summary>
+    /// <summary>
+    /// Computes the checksums of the next pages. Pass whole pages in file order, starting with page 0.
+    /// </summary>
     public void Add(ReadOnlySpan<byte> pages)
     {
         for (; pages.Length > 0; pages = pages[BoltFormat.PageBytes..])
@@ -49,7 +54,7 @@ internal sealed class BlockSums
         }
     }
 
-    /// <summary>Writes them behind the header of the third page.</summary>
+    /// <summary>Writes the checksum table, which belongs at <see cref="Offset"/>.</summary>
     public void WriteTo(Span<byte> output)
     {
         var pagesPerBlock = Math.Max(1, (_pages.Count + BlocksMax - 1) / BlocksMax);
@@ -65,9 +70,9 @@ internal sealed class BlockSums
         BinaryPrimitives.WriteUInt32LittleEndian(output[12..], SumOf(output, blocks.Length));
     }
 
-    /// <summary>Compares the pages that were added with what a file says of them.</summary>
-    /// <param name="table">What stands at <see cref="Offset"/>.</param>
-    /// <returns>From where to where the first damage is; null when the file has no such checksums.</returns>
+    /// <summary>Compares the added pages with a file's checksum table.</summary>
+    /// <param name="table">The file's bytes at <see cref="Offset"/>.</param>
+    /// <returns>The byte range of the first corruption; null if the file has no checksum table.</returns>
     public (long From, long To)? FindDamage(ReadOnlySpan<byte> table)
     {
         const long HeadEnd = HeadPages * BoltFormat.PageBytes;
@@ -92,13 +97,15 @@ internal sealed class BlockSums
             }
         }
 
-        return (0, HeadEnd); // Nothing else is left.
+        return (0, HeadEnd); // All blocks match, which leaves only the leading pages.
     }
 
     private uint[] Blocks(int pagesPerBlock) => [.. _pages.Chunk(pagesPerBlock).Select(pages =>
         pages.Aggregate(uint.MaxValue, BitOperations.Crc32C))];
 
-    /// <summary>Of what stands before and behind the sum itself, and of the magic as it should be.</summary>
+    /// <summary>
+    /// Computes the table's checksum over the expected magic and all other fields except the checksum itself.
+    /// </summary>
     private static uint SumOf(ReadOnlySpan<byte> table, int blocks)
     {
         var sum = BitOperations.Crc32C(uint.MaxValue, Magic);

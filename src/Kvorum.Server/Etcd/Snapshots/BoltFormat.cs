@@ -3,20 +3,22 @@ using System.Buffers.Binary;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Numbers of bbolt's file format, version 2: pages of one size, each with its number, its kind and how many pages
-/// follow that belong to it. All integers are little-endian.
+/// bbolt's file format, version 2. A file consists of fixed-size pages, each with its number, kind and count of
+/// overflow pages. All integers are little-endian.
 /// </summary>
 internal static class BoltFormat
 {
     public const int PageBytes = 4096;
 
-    /// <summary>Page number (u64), kind (u16), number of elements (u16), further pages (u32).</summary>
+    /// <summary>A page header: page number (u64), kind (u16), element count (u16), overflow pages (u32).</summary>
     public const int PageHeaderBytes = 16;
 
     /// <summary>An element of a leaf or branch page, without its key and value.</summary>
     public const int ElementBytes = 16;
 
-    /// <summary>Root page and sequence of a bucket, as they stand in the value of its name.</summary>
+    /// <summary>
+    /// The size of a bucket's header (root page and sequence), which is stored under the bucket's name.
+    /// </summary>
     public const int BucketBytes = 16;
 
     public const ushort BranchKind = 0x01;
@@ -24,10 +26,10 @@ internal static class BoltFormat
     public const ushort MetaKind = 0x04;
     public const ushort FreelistKind = 0x10;
 
-    /// <summary>Mark of an element whose value is a bucket.</summary>
+    /// <summary>The flag of a leaf element whose value is a bucket.</summary>
     public const uint BucketMark = 0x01;
 
-    /// <summary>What stands in one of the first two pages behind its header.</summary>
+    /// <summary>The size of a meta page's content, after the page header.</summary>
     public const int MetaBytes = 64;
 
     private const uint Magic = 0xED0C_DAED;
@@ -42,9 +44,9 @@ internal static class BoltFormat
     }
 
     /// <summary>
-    /// One of the two pages a file begins with. A reader takes the later transaction's whose checksum is right.
+    /// Writes one of the two meta pages that begin a file. Readers use the valid one with the higher transaction id.
     /// </summary>
-    /// <param name="page">Zeros.</param>
+    /// <param name="page">A zeroed buffer.</param>
     public static void WriteMeta(Span<byte> page, ulong number, in BoltExtent extent, ulong freelistPage)
     {
         WritePageHeader(page, number, MetaKind, 0, 0);
@@ -55,12 +57,12 @@ internal static class BoltFormat
         BinaryPrimitives.WriteUInt64LittleEndian(meta[16..], extent.RootPage);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[32..], freelistPage);
         BinaryPrimitives.WriteUInt64LittleEndian(meta[40..], extent.PageCount);
-        BinaryPrimitives.WriteUInt64LittleEndian(meta[48..], number); // The transaction.
+        BinaryPrimitives.WriteUInt64LittleEndian(meta[48..], number); // The transaction id.
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], Fnv1A(meta[..56]));
     }
 
-    /// <param name="page">At least its header and <see cref="MetaBytes"/>.</param>
-    /// <returns>False when it is none, or damaged.</returns>
+    /// <param name="page">At least the page header and the following <see cref="MetaBytes"/> bytes.</param>
+    /// <returns>False if this is not an intact meta page.</returns>
     public static bool TryReadMeta(
         ReadOnlySpan<byte> page, out int pageBytes, out BoltExtent extent, out ulong transaction)
     {
@@ -87,9 +89,9 @@ internal static class BoltFormat
     }
 }
 
-/// <summary>What the first pages of a file say of the rest, and what is known only when all of it is written.</summary>
-/// <param name="RootPage">Where the names of the buckets stand.</param>
-/// <param name="PageCount">All pages.</param>
+/// <summary>The fields of the meta pages that are known only after the rest of the file is written.</summary>
+/// <param name="RootPage">The root of the tree of bucket names.</param>
+/// <param name="PageCount">The total number of pages.</param>
 internal readonly record struct BoltExtent(ulong RootPage, ulong PageCount)
 {
     public long Bytes => (long)PageCount * BoltFormat.PageBytes;

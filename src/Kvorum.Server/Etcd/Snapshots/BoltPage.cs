@@ -3,7 +3,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>A page in the making: rows of a leaf, or the first keys of a branch's children. Keys come rising.</summary>
+/// <summary>
+/// Builds a page: the rows of a leaf, or the first keys of a branch's children. Keys must be added in ascending order.
+/// </summary>
 internal sealed class BoltPage(ushort kind)
 {
     private readonly List<Element> _elements = [];
@@ -17,7 +19,7 @@ internal sealed class BoltPage(ushort kind)
     public bool HasRoomFor(int keyLength, int valueLength) =>
         SizeOf(_elements.Count + 1, _used + keyLength + valueLength) <= BoltFormat.PageBytes;
 
-    /// <param name="mark">In a leaf what kind of value it is, in a branch the page of the child.</param>
+    /// <param name="mark">The element's flags in a leaf; the child's page number in a branch.</param>
     public void Add(ulong mark, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var length = key.Length + value.Length;
@@ -32,8 +34,8 @@ internal sealed class BoltPage(ushort kind)
         _elements.Add(new Element(mark, key.Length, value.Length));
     }
 
-    /// <summary>Writes the first elements as a page of their own; the others stay.</summary>
-    /// <returns>How many pages it takes: more than one when an element alone is larger than a page.</returns>
+    /// <summary>Writes the first elements as one page, and keeps the rest for the next.</summary>
+    /// <returns>The number of pages written, including overflow pages for a large element.</returns>
     public int Write(int count, ulong number, IBufferWriter<byte> output)
     {
         var bytes = 0;
@@ -60,7 +62,7 @@ internal sealed class BoltPage(ushort kind)
     private static int SizeOf(int count, int bytes) =>
         BoltFormat.PageHeaderBytes + (count * BoltFormat.ElementBytes) + bytes;
 
-    /// <summary>Each says how far behind its own start its key begins.</summary>
+    /// <summary>Writes the element headers. Each stores its key's offset relative to the header itself.</summary>
     private void WriteElements(Span<byte> page, int count)
     {
         var start = BoltFormat.PageHeaderBytes;

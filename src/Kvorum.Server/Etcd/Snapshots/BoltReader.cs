@@ -5,17 +5,19 @@ using Microsoft.Win32.SafeHandles;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Reads a database file of bbolt, whoever wrote it. Every number in it is checked before it is used.
+/// Reads a bbolt database file. The file is untrusted, so every offset and length is validated before use.
 /// </summary>
 internal sealed class BoltReader
 {
     private const int PageBytesMin = 1 << 10;
     private const int PageBytesMax = 1 << 16;
 
-    /// <summary>The largest page with all that belongs to it: bbolt's values have at most 2 GiB.</summary>
+    /// <summary>The largest accepted page, including its overflow pages. bbolt itself limits values to 2 GiB.</summary>
     private const long LongPageBytesMax = 1L << 30;
 
-    /// <summary>Levels of a tree; a branch has two children at least.</summary>
+    /// <summary>
+    /// The maximum depth of a tree. No valid tree reaches it, as each branch has at least two children.
+    /// </summary>
     private const int DepthMax = 64;
 
     private readonly SafeFileHandle _file;
@@ -24,7 +26,7 @@ internal sealed class BoltReader
     private readonly BoltExtent _extent;
 
     /// <exception cref="IOException">The file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">It is no such database.</exception>
+    /// <exception cref="InvalidDataException">The file is not a bbolt database.</exception>
     public BoltReader(FileStream file, string path)
     {
         _path = path;
@@ -34,13 +36,13 @@ internal sealed class BoltReader
             + $"{SnapshotFormat.Describe(SnapshotFormat.HeadOf(file), path)}.");
     }
 
-    /// <summary>Where the database ends, as it says itself; the file may be longer, or cut off.</summary>
+    /// <summary>The database's length according to its meta page. The file may be longer, or truncated.</summary>
     public long End => (long)_extent.PageCount * _pageBytes;
 
-    /// <summary>How much of it was read so far; pages read twice count twice.</summary>
+    /// <summary>The bytes read so far. A page that is read twice counts twice.</summary>
     public long BytesRead { get; private set; }
 
-    /// <summary>The rows of a bucket by rising key; none when there is no such bucket.</summary>
+    /// <summary>Returns a bucket's rows in key order; none if the bucket does not exist.</summary>
     /// <exception cref="InvalidDataException">The file is damaged.</exception>
     public IEnumerable<BucketRow> Read(string bucket)
     {
@@ -63,7 +65,7 @@ internal sealed class BoltReader
         Require(value.Length >= BoltFormat.BucketBytes, $"a complete bucket '{bucket}'", $"{value.Length} bytes");
         var root = BinaryPrimitives.ReadUInt64LittleEndian(value.Span);
 
-        // A small bucket stands in the value itself, as a page without a number.
+        // Root 0 means an inline bucket, whose only page is stored in the value itself.
         return root == 0
             ? RowsOf(Check(value[BoltFormat.BucketBytes..], 0, offset + BoltFormat.BucketBytes))
             : Walk(root);
@@ -77,7 +79,9 @@ internal sealed class BoltReader
         BytesRead += value.Length;
     }
 
-    /// <summary>The newer of the two first pages that is whole. The second one stands where the first says.</summary>
+    /// <summary>
+    /// Reads the newest intact meta page. The second one's offset depends on the page size, so every size is tried.
+    /// </summary>
     private (int PageBytes, BoltExtent Extent)? ReadMeta()
     {
         (int PageBytes, BoltExtent Extent, ulong Transaction)? newest = null;
@@ -194,7 +198,7 @@ internal sealed class BoltReader
         }
     }
 
-    /// <summary>A bucket within a row has no page of its own, and the number 0.</summary>
+    /// <summary>Describes a page for error messages. The number 0 stands for an inline bucket.</summary>
     private string NameOf(ulong page) =>
         page == 0 ? "an inline bucket" : $"page {page} at offset {(long)page * _pageBytes}";
 

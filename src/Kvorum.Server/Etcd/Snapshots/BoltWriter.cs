@@ -4,12 +4,12 @@ using System.Buffers.Binary;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Writes a database file of bbolt from front to back: buckets by name, their keys rising. A page leaves as soon as it
-/// is full, a branch right after the last of its children, so what is held is one page for each level of the tree.
+/// Writes a bbolt database file sequentially. Buckets must come in name order, and their rows in key order. A leaf is
+/// written as soon as it is full, and a branch after its children, so only one page per tree level is in memory.
 /// </summary>
 /// <remarks>
-/// The first pages say where the root is and how long the file is, which is known at the end. So the same rows are
-/// written twice: once to hear the <see cref="BoltExtent"/>, then with it.
+/// The meta pages come first but contain the root page and the file's length. The rows are therefore written twice:
+/// once to compute the <see cref="BoltExtent"/>, and again to produce the file.
 /// </remarks>
 internal sealed class BoltWriter
 {
@@ -20,14 +20,16 @@ internal sealed class BoltWriter
 
     private readonly BoltPage _leaf = new(BoltFormat.LeafKind);
 
-    /// <summary>From the lowest level up; a level begins when the one below has filled a page.</summary>
+    /// <summary>
+    /// The open branch page of each level, lowest first. A level is added when the one below fills a page.
+    /// </summary>
     private readonly List<BoltPage> _branches = [];
 
     private readonly List<(byte[] Name, ulong RootPage)> _buckets = [];
     private ulong _nextPage = FreelistPage + 1;
 
-    /// <param name="extent">What <see cref="End"/> returned for the same rows; anything while it is unknown.</param>
-    /// <param name="sums">Of the same pages; null while they are unknown.</param>
+    /// <param name="extent">The result of <see cref="End"/> in the first pass; any value during that pass.</param>
+    /// <param name="sums">The page checksums from the first pass; null during that pass.</param>
     public BoltWriter(BoltExtent extent, BlockSums? sums = null)
     {
         var head = Output.GetSpan((int)_nextPage * BoltFormat.PageBytes)[..((int)_nextPage * BoltFormat.PageBytes)];
@@ -39,13 +41,13 @@ internal sealed class BoltWriter
         Output.Advance(head.Length);
     }
 
-    /// <summary>Finished pages; whoever takes them resets it.</summary>
+    /// <summary>The finished pages. The caller resets the buffer after consuming them.</summary>
     public ArrayBufferWriter<byte> Output { get; } = new();
 
     /// <summary>Adds a row to the bucket that is being written.</summary>
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Put(0, key, value);
 
-    /// <summary>Ends the bucket: what was put since the one before is in it. One without rows is there, too.</summary>
+    /// <summary>Ends a bucket, which holds the rows added since the previous one. It may be empty.</summary>
     public void EndBucket(ReadOnlySpan<byte> name) => _buckets.Add((name.ToArray(), EndTree()));
 
     /// <summary>Ends the file.</summary>
@@ -73,7 +75,7 @@ internal sealed class BoltWriter
         _leaf.Add(mark, key, value);
     }
 
-    /// <summary>Writes what is left of each level.</summary>
+    /// <summary>Writes the last, partly filled page of each level.</summary>
     /// <returns>The page of the root.</returns>
     private ulong EndTree()
     {
@@ -93,7 +95,7 @@ internal sealed class BoltWriter
         }
     }
 
-    /// <summary>Writes a page and tells the level above.</summary>
+    /// <summary>Writes a page and adds it to its parent branch.</summary>
     private void WritePage(BoltPage page, int count, int level)
     {
         var number = _nextPage;
@@ -107,7 +109,7 @@ internal sealed class BoltWriter
         var parent = _branches[level];
         if (parent.Count > ChildrenMin && !parent.HasRoomFor(firstKey.Length, 0))
         {
-            // One child stays for the next page, which so has two, whatever comes.
+            // Keep one child for the next branch page, so that it has at least two.
             WritePage(parent, parent.Count - 1, level + 1);
         }
 

@@ -4,26 +4,27 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// A version of a key as etcd stores it: under its revision, the fields of mvccpb.KeyValue; a delete has the key alone.
+/// Encodes one version of a key as etcd stores it: an mvccpb.KeyValue, keyed by revision. A tombstone has only the key
+/// field.
 /// </summary>
 internal static class EtcdRow
 {
-    /// <summary>Main revision, '_', sub revision; 't' behind them marks a delete.</summary>
+    /// <summary>The size of an encoded revision: main revision, '_', sub revision. A tombstone appends 't'.</summary>
     public const int RevisionBytes = 17;
 
     public const int RevisionBytesMax = RevisionBytes + 1;
 
-    // Field numbers of leasepb.Lease; both are numbers.
+    // Protobuf tags of leasepb.Lease. Both fields are varints.
     public const byte LeaseIdTag = 1 << 3;
     public const byte LeaseTtlTag = 2 << 3;
 
-    /// <summary>A tag and a number of 64 bits, seven in a byte.</summary>
+    /// <summary>The maximum size of a tag and a 64-bit varint.</summary>
     public const int NumberFieldBytesMax = 1 + 10;
 
-    /// <summary>What the six fields take at most beside key and value.</summary>
+    /// <summary>The maximum size of the six fields, excluding the bytes of the key and value.</summary>
     private const int FieldBytesMax = 6 * NumberFieldBytesMax;
 
-    // Field numbers and kinds of mvccpb.KeyValue; 2 stands for bytes, 0 for a number.
+    // Protobuf tags of mvccpb.KeyValue. Wire type 2 is length-delimited, and 0 is varint.
     private const byte KeyTag = (1 << 3) | 2;
     private const byte CreateRevisionTag = 2 << 3;
     private const byte ModRevisionTag = 3 << 3;
@@ -31,7 +32,7 @@ internal static class EtcdRow
     private const byte ValueTag = (5 << 3) | 2;
     private const byte LeaseTag = 6 << 3;
 
-    /// <returns>How many bytes it took.</returns>
+    /// <returns>The number of bytes written.</returns>
     public static int WriteRevision(Span<byte> output, Revision revision, bool isTombstone)
     {
         BinaryPrimitives.WriteInt64BigEndian(output, revision.Main);
@@ -46,10 +47,10 @@ internal static class EtcdRow
         return RevisionBytesMax;
     }
 
-    /// <summary>At least what <see cref="WriteValue"/> takes.</summary>
+    /// <summary>An upper bound on the bytes that <see cref="WriteValue"/> writes.</summary>
     public static int ValueBytesMax(in Row row) => row.Key.Length + row.Value.Length + FieldBytesMax;
 
-    /// <returns>How many bytes it took.</returns>
+    /// <returns>The number of bytes written.</returns>
     public static int WriteValue(Span<byte> output, in Row row)
     {
         var length = WriteBytes(output, KeyTag, row.Key);
@@ -65,7 +66,7 @@ internal static class EtcdRow
         return length + WriteNumber(output[length..], LeaseTag, row.Header.Lease);
     }
 
-    /// <summary>A field of 0 is left out.</summary>
+    /// <summary>Writes a varint field, or nothing if the number is 0.</summary>
     public static int WriteNumber(Span<byte> output, byte tag, long number)
     {
         if (number == 0)

@@ -11,7 +11,7 @@ internal static class QuotaBuckets
     public const string Owners = "kvorumLeaseOwners";
     public const string Quotas = "kvorumQuotas";
 
-    /// <summary>Those that have rows, sorted by name.</summary>
+    /// <summary>Returns the non-empty buckets, sorted by name.</summary>
     public static IEnumerable<(string Name, IEnumerable<BucketRow> Rows)> Of(
         IEnumerable<LeaseView> leases, IEnumerable<Quota> quotas)
     {
@@ -24,7 +24,10 @@ internal static class QuotaBuckets
         return buckets.Where(bucket => bucket.Rows.Any());
     }
 
-    /// <summary>After the leases. etcd may have ended some since, without removing their owners.</summary>
+    /// <summary>
+    /// Loads lease owners and quotas. The leases must be loaded first. An owner's lease may be missing, because etcd
+    /// expires leases without updating our buckets.
+    /// </summary>
     /// <param name="state">Null to check only.</param>
     /// <exception cref="InvalidDataException">A row is malformed.</exception>
     public static void Read(BoltReader file, string path, InitialState? state)

@@ -21,7 +21,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
     private const ulong Checksum = 4;
     private const ulong Snapshot = 5;
 
-    /// <summary>Null if the directory holds no such log.</summary>
+    /// <summary>Reads the log; returns null unless the directory holds a freshly restored one.</summary>
     /// <exception cref="IOException">It cannot be read.</exception>
     public static RestoredLog? Read(string directory)
     {
@@ -36,7 +36,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         return Parse(head.AsSpan(0, RandomAccess.Read(file, head, 0)));
     }
 
-    /// <summary>Null for any other log, and for a damaged one.</summary>
+    /// <summary>Parses the start of a log; returns null if it is corrupt or not freshly restored.</summary>
     public static RestoredLog? Parse(ReadOnlySpan<byte> head)
     {
         try
@@ -64,7 +64,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         }
     }
 
-    /// <summary>Null unless they all are intact and a length of zero follows them.</summary>
+    /// <summary>Parses the records up to the terminating zero length; returns null if one is corrupt.</summary>
     private static List<(ulong Type, ByteString Data)>? Records(ReadOnlySpan<byte> rest)
     {
         var (records, crc) = (new List<(ulong, ByteString)>(), uint.MaxValue);

@@ -6,16 +6,16 @@ using Kvorum.Storage;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Brings rows from the order of keys into that of revisions. As many as fit into memory are sorted and written to a
-/// file, again and again; <see cref="SortedRows"/> reads them as one.
+/// An external sort of rows from key order into revision order. It sorts batches in memory and writes each to a file as
+/// a run; <see cref="SortedRows"/> merges the runs.
 /// </summary>
 internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchBytes, CancellationToken cancel)
     : IRowVisitor
 {
-    /// <summary>Rows sorted at a time; where they lie may take as much again.</summary>
+    /// <summary>The bytes of rows sorted at a time. Their index may need as much memory again.</summary>
     public const int BatchBytes = 16 << 20;
 
-    /// <summary>Before a row in the file: its value's length and stored length (u32), its revision's (u8).</summary>
+    /// <summary>A row's header in the file: value length (u32), stored length (u32), revision length (u8).</summary>
     public const int HeadBytes = 9;
 
     /// <summary>Shorter values gain too little from compression, and longer ones would need a second buffer.</summary>
@@ -57,7 +57,7 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
         return true;
     }
 
-    /// <summary>After the last row.</summary>
+    /// <summary>Writes the final run. Call it after the last row.</summary>
     public SortedRows End()
     {
         WriteRun();
@@ -65,7 +65,7 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
         return new SortedRows(file, _runs);
     }
 
-    /// <returns>The length of what has replaced the value.</returns>
+    /// <returns>The value's length after compression in place.</returns>
     private int Compress(Span<byte> value)
     {
         if (value.Length is < CompressedBytesMin or > CompressedBytesMax)
@@ -125,5 +125,5 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
     }
 }
 
-/// <summary>Where rows stand in the file that are in order.</summary>
+/// <summary>The byte range of one sorted run in the scratch file.</summary>
 internal readonly record struct SortedRun(long Start, long End);

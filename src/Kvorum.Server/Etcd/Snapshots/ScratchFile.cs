@@ -4,8 +4,8 @@ using Kvorum.Storage;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// A file without a name: it is gone when it is closed, and when the process ends, however that ends. It never takes
-/// the room that the log needs.
+/// An unlinked temporary file, which disappears when it is closed or the process dies. It never uses the disk space
+/// that is reserved for the log.
 /// </summary>
 internal sealed class ScratchFile : IDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class ScratchFile : IDisposable
 
     private const string Name = "etcd-snapshot.tmp";
 
-    /// <summary>Two that open at the same time must not meet in the moment in which the file has a name.</summary>
+    /// <summary>Serializes creation, because all scratch files have the same name until they are unlinked.</summary>
     private static readonly Lock Naming = new();
 
     private readonly IDiskFile _file;
@@ -25,8 +25,8 @@ internal sealed class ScratchFile : IDisposable
     private readonly long _reservedBytes;
     private int _isDisposed;
 
-    /// <param name="reservedBytes">What stays free on the disk, whatever is written here.</param>
-    /// <param name="disk">Null for the real one.</param>
+    /// <param name="reservedBytes">The disk space that appends must leave free.</param>
+    /// <param name="disk">Null for the real file system.</param>
     public ScratchFile(string directory, long reservedBytes, IDisk? disk = null)
     {
         disk ??= new FileDisk();
@@ -42,7 +42,7 @@ internal sealed class ScratchFile : IDisposable
 
     public long Length { get; private set; }
 
-    /// <exception cref="GrpcException">ResourceExhausted: the disk has no room to spare.</exception>
+    /// <exception cref="GrpcException">ResourceExhausted: there is not enough free disk space.</exception>
     public void Append(ReadOnlySpan<byte> bytes)
     {
         var free = DiskSpace.Of(_directory).FreeBytes;
@@ -63,7 +63,7 @@ internal sealed class ScratchFile : IDisposable
         Length += bytes.Length;
     }
 
-    /// <summary>Fills the buffer, which must not reach over the end.</summary>
+    /// <summary>Fills the buffer from the given offset, and throws if the file ends first.</summary>
     public void Read(Span<byte> buffer, long offset)
     {
         if (_file.Read(buffer, offset) is var read && read < buffer.Length)

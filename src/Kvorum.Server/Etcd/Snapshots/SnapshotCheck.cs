@@ -2,21 +2,23 @@ using System.Security.Cryptography;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Whether a file is what was saved; when not, where it is damaged, as far as that can be told.</summary>
+/// <summary>Verifies a snapshot file's hash and, if possible, locates any corruption.</summary>
 internal sealed class SnapshotCheck(FileStream file, string path, BoltReader database)
 {
-    /// <summary>A file of whole sectors has no hash behind it: then it was copied, not saved.</summary>
+    /// <summary>
+    /// A database is a multiple of this size, so the remainder of a file's length shows whether a hash is appended.
+    /// </summary>
     private const int SectorBytes = 512;
 
     private const int HashBytes = SHA256.HashSizeInBytes;
 
     private static readonly string[] Buckets = ["key", "lease", "members", "meta", "auth", "authRoles", "authUsers"];
 
-    /// <param name="mayLackHash">Take a file that was copied from a data directory, too.</param>
-    /// <param name="onProgress">Is told how many bytes are done.</param>
-    /// <returns>The SHA-256 of the database, and whether it stands in the file.</returns>
+    /// <param name="mayLackHash">Accepts a database copied from a data directory, which has no hash.</param>
+    /// <param name="onProgress">Receives the number of bytes checked so far.</param>
+    /// <returns>The SHA-256 of the database, and whether the file includes it.</returns>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">It is not what was saved.</exception>
+    /// <exception cref="InvalidDataException">The file is truncated or corrupt, or lacks a required hash.</exception>
     public (string Hash, bool IsInFile) Run(bool mayLackHash, Action<long> onProgress)
     {
         if (file.Length < database.End)
@@ -75,7 +77,9 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
         return hash.GetHashAndReset();
     }
 
-    /// <summary>" between offset 8192 and 12288", or nothing when only the hash knows.</summary>
+    /// <summary>
+    /// Describes where the corruption is, such as " between offset 8192 and 12288"; empty if unknown.
+    /// </summary>
     private string PlaceOf(BlockSums sums)
     {
         var table = new byte[BoltFormat.PageBytes - BoltFormat.PageHeaderBytes];
@@ -88,14 +92,14 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
                 : $" between offset {damage.From} and {damage.To}";
         }
 
-        // One that an etcd has saved: perhaps its pages do not fit together any more.
+        // Files saved by etcd have no checksum table, so look for a structural error instead.
         try
         {
             foreach (var bucket in Buckets)
             {
                 foreach (var _ in database.Read(bucket))
                 {
-                    // Reading it checks it.
+                    // Enumerating the rows validates their pages.
                 }
             }
 

@@ -6,10 +6,12 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>An etcd snapshot as the state that a cluster can begin with.</summary>
+/// <summary>Reads an etcd snapshot as the initial state of a cluster.</summary>
 internal sealed class SnapshotContent : IDisposable
 {
-    /// <summary>A row's offset in the file (i64) and its length (i32), which an import keeps in place of it.</summary>
+    /// <summary>
+    /// The size of the reference that an import holds instead of a row: file offset (i64) and length (i32).
+    /// </summary>
     private const int ReferenceBytes = 12;
 
     /// <summary>An import reads rows to index them, to hash them and to write them.</summary>
@@ -20,16 +22,16 @@ internal sealed class SnapshotContent : IDisposable
     private readonly BoltReader _file;
     private readonly Action<EtcdSnapshotProgress> _onProgress;
 
-    /// <summary>Of checking and reading together.</summary>
+    /// <summary>The total for progress reports: the bytes to verify plus the bytes to read.</summary>
     private readonly long _bytesTotal;
 
     private int _passes = 1;
     private byte[] _row = [];
 
-    /// <param name="mayLackHash">Take a file that was copied from a data directory, too.</param>
+    /// <param name="mayLackHash">Accepts a database copied from a data directory, which has no hash.</param>
     /// <param name="scratchPath">Where pipes and archives are unpacked; by default the temporary directory.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">It is no snapshot, or not what was saved.</exception>
+    /// <exception cref="InvalidDataException">The file is not a snapshot, or is corrupt.</exception>
     public SnapshotContent(
         string path, bool mayLackHash, IProgress<EtcdSnapshotProgress>? progress = null, string? scratchPath = null,
         CancellationToken cancel = default)
@@ -62,13 +64,13 @@ internal sealed class SnapshotContent : IDisposable
     /// <summary>SHA-256 of the database, in hexadecimal.</summary>
     public string Hash { get; }
 
-    /// <summary>The file said so itself.</summary>
+    /// <summary>Whether the file includes its hash.</summary>
     public bool HasHash { get; }
 
     public long FileBytes { get; }
 
-    /// <summary>Who was in the cluster; names and addresses as far as the file has them.</summary>
-    /// <exception cref="InvalidDataException">They are damaged.</exception>
+    /// <summary>The source cluster's members, with names and addresses if the file has them.</summary>
+    /// <exception cref="InvalidDataException">A member's row is corrupt.</exception>
     public IReadOnlyList<EtcdSnapshotMember> Members
     {
         get
@@ -87,16 +89,16 @@ internal sealed class SnapshotContent : IDisposable
         }
     }
 
-    /// <summary>Null for a store that never had a user or role.</summary>
+    /// <summary>The users and roles; null for a store that never had any.</summary>
     public AuthState? Auth => AuthBuckets.Read(_file, _path);
 
-    /// <summary>Includes a compaction that etcd has only begun.</summary>
+    /// <summary>The revision of the last compaction, even if etcd had not finished it.</summary>
     public long CompactedRevision => _file.Read("meta")
         .Where(row => row.Key.Span.SequenceEqual("scheduledCompactRev"u8)
             || row.Key.Span.SequenceEqual("finishedCompactRev"u8))
         .Select(row => RevisionOf(row.Value.Span).Main).DefaultIfEmpty().Max();
 
-    /// <summary>Reads all rows.</summary>
+    /// <summary>Returns the store's revision, which requires reading all rows.</summary>
     public long FindRevision() => Fill(null, []).Revision;
 
     /// <summary>Takes over an open file, and checks its hash.</summary>
@@ -106,7 +108,9 @@ internal sealed class SnapshotContent : IDisposable
         return new SnapshotContent(file, name, mayLackHash: false, onProgress);
     }
 
-    /// <summary>Opens etcd's member/snap/db for its conversion, also if a node has converted an earlier one.</summary>
+    /// <summary>
+    /// Opens etcd's member/snap/db for conversion, even if a node has already converted an earlier database there.
+    /// </summary>
     public static SnapshotContent OpenDatabase(string path, CancellationToken cancel) =>
         new(SnapshotSource.OpenFile(path), path, mayLackHash: true, Cancellable(null, cancel));
 
@@ -115,7 +119,7 @@ internal sealed class SnapshotContent : IDisposable
     public static void Verify(FileStream file, string name, Action onProgress) =>
         Open(file, name, _ => onProgress()).Fill(null, []);
 
-    /// <summary>Every version of every key, by rising revision. That of a delete is 0.</summary>
+    /// <summary>Every version of every key, in revision order. A deletion has version 0.</summary>
     /// <exception cref="InvalidDataException">A row cannot be stored.</exception>
     public IEnumerable<(Revision At, V3.KeyValue Row)> Rows() => StoredRows().Select(row => (row.At, row.Row));
 
@@ -139,8 +143,8 @@ internal sealed class SnapshotContent : IDisposable
     /// <summary>
     /// Reads all rows, leases, users and roles. Values stay in the file, which must be open while the state is used.
     /// </summary>
-    /// <param name="revisionIncrease">By how much the next revision is higher than in the snapshot.</param>
-    /// <param name="isCompacted">What was before the newest revision is forgotten.</param>
+    /// <param name="revisionIncrease">The amount to add to the snapshot's revision.</param>
+    /// <param name="isCompacted">Whether to discard all history before the newest revision.</param>
     /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
     public LoadedSnapshot Load(long revisionIncrease = 0, bool isCompacted = false)
     {
@@ -148,11 +152,14 @@ internal sealed class SnapshotContent : IDisposable
         return Load(Resolve, revisionIncrease, isCompacted);
     }
 
-    /// <summary>As an import would check and count it, in one pass. The state's values and hash mean nothing.</summary>
+    /// <summary>
+    /// Validates and counts the content like an import, but in one pass. The returned state's values and hash are not
+    /// valid.
+    /// </summary>
     /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
     public LoadedSnapshot Summarize() => Load(resolver: null, revisionIncrease: 0, isCompacted: false);
 
-    /// <summary>Completes the progress, which the rows that an import left out have not advanced.</summary>
+    /// <summary>Reports 100% progress, which an import that skips rows would otherwise not reach.</summary>
     public void ReportEnd() => Report(_bytesTotal);
 
     public void Dispose() => _source.Dispose();
@@ -218,7 +225,7 @@ internal sealed class SnapshotContent : IDisposable
         return Parse(_row.AsMemory(0, length)).Value.Span;
     }
 
-    /// <param name="detached">Rows that are put on no lease, whatever they say.</param>
+    /// <param name="detached">The revisions of rows to load without their lease.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {
         var auth = Auth;
@@ -292,7 +299,7 @@ internal sealed class SnapshotContent : IDisposable
         }
     }
 
-    /// <summary>leasepb.Lease: id and seconds to live; what is left of them is not taken, it counts anew.</summary>
+    /// <summary>Parses the id and TTL of a leasepb.Lease. The remaining time is ignored, so the TTL restarts.</summary>
     private (long Id, long Ttl) LeaseOf(ReadOnlyMemory<byte> value)
     {
         try
@@ -342,7 +349,7 @@ internal sealed class SnapshotContent : IDisposable
         }
     }
 
-    /// <summary>Counts them, and finds those on a lease that is not there.</summary>
+    /// <summary>Counts the live keys, and finds those whose lease does not exist.</summary>
     private struct LiveKeys(InitialState state) : IRowVisitor
     {
         public long Count { get; private set; }
@@ -362,9 +369,9 @@ internal sealed class SnapshotContent : IDisposable
     }
 }
 
-/// <summary>What was in a snapshot.</summary>
+/// <summary>The state loaded from a snapshot.</summary>
 /// <param name="DetachedKeys">
-/// Keys whose lease does not exist: etcd keeps them for ever, and so they are on no lease now.
+/// The number of keys whose lease did not exist. etcd never expires such keys, so they were loaded without a lease.
 /// </param>
 internal sealed record LoadedSnapshot(KvCapture State, long KeyCount, int DetachedKeys) : IDisposable
 {

@@ -7,15 +7,15 @@ using Kvorum.Storage;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// The state of one applied index as etcd 3.5 keeps it in its database file. The file is made while it is read; what is
-/// held meanwhile are the rows in a <see cref="ScratchFile"/>, the leases, and a few pages.
+/// The state at one applied index as an etcd 3.5 database file. The file is generated as it is read, so only the leases
+/// and a few pages are in memory; the rows are in a <see cref="ScratchFile"/>.
 /// </summary>
 internal sealed class SnapshotFile : IDisposable
 {
-    /// <summary>About as much is handed out at once.</summary>
+    /// <summary>The approximate size of each part that <see cref="Read"/> yields.</summary>
     private const int ChunkBytes = 64 << 10;
 
-    /// <summary>Index and term of an entry, ids of leases: most significant byte first.</summary>
+    /// <summary>The size of a log index, term or lease id, all of which are stored big-endian.</summary>
     private const int NumberBytes = 8;
 
     private const long ExpansionBytesMin = 16 << 20;
@@ -40,7 +40,7 @@ internal sealed class SnapshotFile : IDisposable
         _scratch = scratch;
         _rows = rows;
 
-        // Ids rise as signed numbers, keys as bytes: there the negative ones come last.
+        // Leases are sorted by signed id, but bucket keys sort as bytes, which puts negative ids last.
         var leases = capture.State.Leases;
         _leases = leases.Where(lease => lease.Id >= 0).Concat(leases.Where(lease => lease.Id < 0));
         _quotas = capture.State.Quotas;
@@ -51,7 +51,7 @@ internal sealed class SnapshotFile : IDisposable
         _extent = Measure(cancel);
     }
 
-    /// <summary>The key space's, at the moment that was captured.</summary>
+    /// <summary>The store's revision when the state was captured.</summary>
     public long Revision { get; }
 
     public long Bytes => _extent.Bytes;
@@ -59,16 +59,18 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>Old revisions were left out; see <see cref="KvCapture.Export"/>.</summary>
     public bool OmitsHistory { get; private init; }
 
-    /// <summary>What whole lists may add to a backup: half the free quota, so a similar node restores it.</summary>
+    /// <summary>
+    /// How much a backup may grow by storing each version of a list in full: half the free storage quota, so that a
+    /// similar node can restore it.
+    /// </summary>
     public static long ExpansionBytesFor(NodeStatus node) =>
         Math.Clamp((node.EngineBytesMax - node.DataBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);
 
     /// <summary>
-    /// Puts the rows of a captured moment in order and lets go of it. Blocks for as long as it takes to write them to
-    /// the disk.
+    /// Sorts the rows of a captured state into the scratch file, and disposes the capture. Blocks on disk writes.
     /// </summary>
-    /// <param name="members">Who votes and who learns; those with an address are named in the file.</param>
-    /// <param name="scratch">The file takes it over.</param>
+    /// <param name="members">The voters and learners. Only those with an address are stored with their name.</param>
+    /// <param name="scratch">Owned by the result; disposed on failure.</param>
     public static SnapshotFile Create(
         NodeCapture capture, IReadOnlyList<MemberStatus> members, ScratchFile scratch, CancellationToken cancel,
         int batchBytes = RowSorter.BatchBytes, long expansionBytesMax = ExpansionBytesMax)
@@ -82,7 +84,7 @@ internal sealed class SnapshotFile : IDisposable
                 var compacted = capture.State.Export(expansionBytesMax, ref sorter);
                 var meta = MetaOf(capture, members, compacted);
                 var rows = sorter.End();
-                capture.Dispose(); // Before the rest: while it is open, memory is kept for it.
+                capture.Dispose(); // Release it early, because an open capture pins memory.
                 return new SnapshotFile(scratch, rows, capture, SnapshotMember.ToRows(members), meta, cancel)
                 {
                     OmitsHistory = compacted > capture.State.CompactedRevision,
@@ -96,7 +98,7 @@ internal sealed class SnapshotFile : IDisposable
         }
     }
 
-    /// <summary>All bytes in order; a part is valid until the next one is asked for.</summary>
+    /// <summary>Generates the file in parts. Each part is valid until the next is requested.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Read()
     {
         var writer = new BoltWriter(_extent, _sums);
@@ -110,7 +112,7 @@ internal sealed class SnapshotFile : IDisposable
     }
 
     /// <summary>Writes a backup file: all bytes, and then their SHA-256.</summary>
-    /// <param name="beforePart">It throws to abandon the file.</param>
+    /// <param name="beforePart">Called before each part; it may throw to abandon the file.</param>
     public void WriteTo(Stream file, Action beforePart)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -153,7 +155,9 @@ internal sealed class SnapshotFile : IDisposable
         return bytes;
     }
 
-    /// <summary>How long the file is, where its root stands, its checksums, by writing it once for nobody.</summary>
+    /// <summary>
+    /// Computes the file's length, root page and checksums by generating it once and discarding the output.
+    /// </summary>
     private BoltExtent Measure(CancellationToken cancel)
     {
         var writer = new BoltWriter(default);
@@ -168,7 +172,7 @@ internal sealed class SnapshotFile : IDisposable
         return extent;
     }
 
-    /// <summary>Every bucket that etcd 3.5 has, and ours, by name. That of alarms is empty.</summary>
+    /// <summary>Writes all of etcd 3.5's buckets and our own, in name order. The alarm bucket is empty.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> Write(BoltWriter writer)
     {
         (string Name, IEnumerable<BucketRow> Rows)[] buckets =
@@ -201,7 +205,7 @@ internal sealed class SnapshotFile : IDisposable
         }
     }
 
-    /// <summary>What is left of a lease's time is not written: whoever restores it counts anew.</summary>
+    /// <summary>The rows of the lease bucket. They omit the remaining time, so a restore restarts each TTL.</summary>
     private IEnumerable<BucketRow> Leases()
     {
         var key = new byte[NumberBytes];

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Recognizes by its first bytes what was given as a snapshot.</summary>
+/// <summary>Detects the format of a supposed snapshot file from its first bytes.</summary>
 internal static class SnapshotFormat
 {
     /// <summary>Enough for every signature; that of tar is at offset 257.</summary>
@@ -21,7 +21,7 @@ internal static class SnapshotFormat
 
     public static bool IsTar(ReadOnlySpan<byte> head) => head.Length == HeadBytes && head[257..].StartsWith("ustar"u8);
 
-    /// <summary>What a file that is no database is instead, and what to do with it.</summary>
+    /// <summary>Describes a file that is not a database for an error message, with advice where possible.</summary>
     public static string Describe(ReadOnlySpan<byte> head, string path) => head switch
     {
         [] => "an empty file",

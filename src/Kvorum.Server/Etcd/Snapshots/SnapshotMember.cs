@@ -8,7 +8,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// <summary>Members as etcd keeps them in its database: under their id, as JSON.</summary>
 internal static class SnapshotMember
 {
-    /// <summary>The members whose address is known, by rising key.</summary>
+    /// <summary>Returns a row for each member whose address is known, in key order.</summary>
     public static IReadOnlyList<BucketRow> ToRows(IReadOnlyList<MemberStatus> members)
     {
         var rows = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
@@ -34,8 +34,8 @@ internal static class SnapshotMember
             : null;
     }
 
-    /// <summary>Reads what any etcd or Kvorum wrote; what is not there stays empty.</summary>
-    /// <exception cref="InvalidDataException">It is no member.</exception>
+    /// <summary>Parses a member written by any version of etcd or Kvorum. Missing fields become empty.</summary>
+    /// <exception cref="InvalidDataException">The row does not describe a member.</exception>
     public static EtcdSnapshotMember FromRow(in BucketRow row, string path)
     {
         try
@@ -50,7 +50,7 @@ internal static class SnapshotMember
     }
 
     /// <summary>Voters and learners of raftpb.ConfState, for a file that has nothing but their ids.</summary>
-    /// <exception cref="InvalidDataException">It is something else.</exception>
+    /// <exception cref="InvalidDataException">The JSON is not a ConfState.</exception>
     public static IEnumerable<EtcdSnapshotMember> FromConfState(ReadOnlyMemory<byte> json, string path)
     {
         try

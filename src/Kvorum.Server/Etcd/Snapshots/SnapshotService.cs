@@ -9,23 +9,23 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// etcd's Maintenance.Snapshot: a copy of all that the asked node has applied, as a database file of etcd. Writes go on
-/// meanwhile, however slowly the copy is taken.
+/// etcd's Maintenance.Snapshot: streams this node's applied state as an etcd database file. Writes continue meanwhile,
+/// however slowly the client reads.
 /// </summary>
 internal sealed class SnapshotService(EtcdNode node, ILogger logger)
 {
-    /// <summary>Copies at a time: each keeps all rows on the disk once more.</summary>
+    /// <summary>The maximum number of concurrent snapshots. Each keeps a copy of all rows on disk.</summary>
     public const int SnapshotsMax = 2;
 
-    /// <summary>What a copy leaves free on the disk, in log segments.</summary>
+    /// <summary>The disk space that a snapshot must leave free, in log segments.</summary>
     private const int ReservedSegments = 2;
 
-    /// <summary>A caller that takes nothing for this long is given up.</summary>
+    /// <summary>The call fails if the client reads nothing for this long.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMinutes(1);
 
     private int _open;
 
-    /// <summary>What taking one snapshot needs: a batch of rows, and as much again for sorting it.</summary>
+    /// <summary>The memory for one snapshot: a batch of rows, and as much again for sorting it.</summary>
     public static int MemoryBytesOf(ServerContext context) =>
         2 * (int)Math.Min(context.Budget.BytesMax / 16, RowSorter.BatchBytes);
 
@@ -80,8 +80,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
             var capture = await captureAsync().ConfigureAwait(false);
 
-            // It waits for the disk, for seconds: on a thread of its own. Begun in any case, or nobody would let go of
-            // what was captured.
+            // Create blocks on the disk for seconds, so it gets its own thread. It must start even after cancellation,
+            // because it disposes the capture.
             var file = await Task.Factory.StartNew(
                 () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
@@ -99,7 +99,10 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         }
     }
 
-    /// <summary>etcd's "no leader" alone would not tell the operator of a survivor what to do.</summary>
+    /// <summary>
+    /// Captures the state. If that needs a leader and there is none, adds advice for the operator to etcd's "no leader"
+    /// error.
+    /// </summary>
     private static async Task<NodeCapture> CaptureAsync(GrpcCall call)
     {
         try
@@ -112,7 +115,9 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
         }
     }
 
-    /// <summary>The file in parts, then a message with its SHA-256 alone, which clients append to it.</summary>
+    /// <summary>
+    /// Sends the file in parts, and then its SHA-256 in a final message, which clients append to the file.
+    /// </summary>
     private async Task SendAsync(SnapshotFile file, MessageWriter<V3.SnapshotResponse> responses, GrpcCall call)
     {
         using var idle = node.Context.Time.CreateTimer(

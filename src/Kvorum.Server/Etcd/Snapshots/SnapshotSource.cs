@@ -15,16 +15,16 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
     /// <summary>Eight times the largest database that etcd recommends.</summary>
     private const long UnpackedBytesMax = 64L << 30;
 
-    /// <summary>Archives within each other; a .tar.gz has two.</summary>
+    /// <summary>The maximum nesting of archive formats; a .tar.gz has two layers.</summary>
     private const int LayersMax = 3;
 
-    /// <summary>Files of nodes that are remembered while an archive is read; a node has two.</summary>
+    /// <summary>The maximum number of node metadata files to track while reading an archive; a node has two.</summary>
     private const int NotesMax = 1_024;
 
     private const string NodeDirectory = "a data directory of Kvorum. Start it with 'kvorum serve'; 'kvorum snapshot "
         + "save' backs it up. If it cannot start, use 'kvorum snapshot salvage'.";
 
-    /// <exception cref="IOException">The source cannot be read, or there is no room to unpack it.</exception>
+    /// <exception cref="IOException">The source cannot be read, or there is no space to unpack it.</exception>
     /// <exception cref="InvalidDataException">It is damaged, or does not hold exactly one snapshot.</exception>
     public FileStream Open()
     {
@@ -55,7 +55,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         }
     }
 
-    /// <summary>Opens a file as it is.</summary>
+    /// <summary>Opens a file without unpacking it.</summary>
     /// <exception cref="IOException">It cannot be read, or etcd has it open.</exception>
     public static FileStream OpenFile(string database)
     {
@@ -70,7 +70,10 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         }
     }
 
-    /// <summary>The node that has converted this member/snap/db, and has taken every write since; else null.</summary>
+    /// <summary>
+    /// Returns the data directory of the Kvorum node that converted this member/snap/db and holds all later writes;
+    /// null if there is none.
+    /// </summary>
     private static string? ConverterOf(string database) =>
         new FileInfo(database) is { Name: "db", Directory: { Name: "snap", Parent: { Name: "member" } member } }
         && member.Parent?.FullName is { } node && DataPathCheck.IsConverted(node) && DataPathCheck.HoldsNode(node)
@@ -82,8 +85,8 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         Directory.Exists(log) && Directory.EnumerateFiles(log, "*.wal").Any() && RestoredLog.Read(log) is null;
 
     /// <summary>
-    /// A database within a node's directory is what the node began with. As for an unpacked directory, the exception
-    /// is that of an etcd which no node has converted.
+    /// Whether an archived database is inside a Kvorum node's directory, and therefore only that node's initial state.
+    /// As for an unpacked directory, a member/snap/db that no node has converted is exempt.
     /// </summary>
     /// <param name="notes">The entries named member.json, identity or etcd-restore.</param>
     private static bool IsOutdated(string database, HashSet<string> notes) => notes
@@ -125,7 +128,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         var database = Directory.Exists(path) ? DataPathCheck.EtcdDatabaseIn(path) : path;
         if (database is null)
         {
-            // Listing it fails with the true cause if only etcd's user may read it.
+            // If only etcd's user may read the directory, listing it throws the more helpful permission error.
             var isEmpty = !Directory.EnumerateFileSystemEntries(path).Any();
             throw new InvalidDataException(
                 $"{path}: expected a snapshot or a data directory of etcd, found " + (DataPathCheck.HoldsNode(path)
@@ -139,7 +142,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
             : OpenFile(database);
     }
 
-    /// <returns>Null if the file is no archive.</returns>
+    /// <returns>Null if the file is not an archive.</returns>
     private FileStream? Unpack(FileStream file)
     {
         var head = SnapshotFormat.HeadOf(file);
@@ -236,6 +239,9 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         }
     }
 
-    /// <summary>A system call that blocks on a pipe cannot be cancelled, only abandoned.</summary>
+    /// <summary>
+    /// Waits for the task or for cancellation. A system call that blocks on a pipe cannot be cancelled, so it is
+    /// abandoned.
+    /// </summary>
     private T Wait<T>(Task<T> call) => call.WaitAsync(cancel).GetAwaiter().GetResult();
 }

@@ -11,10 +11,10 @@ internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemo
     public long ValueOffset { get; init; }
 }
 
-/// <summary>The rows of a <see cref="RowSorter"/> by rising revision; may be read more than once.</summary>
+/// <summary>Merges the runs of a <see cref="RowSorter"/> into revision order. It can be read more than once.</summary>
 internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs)
 {
-    /// <summary>What all runs together read ahead, unless there are so many that each has its least.</summary>
+    /// <summary>The total read-ahead of all runs. It is exceeded only to give each run its minimum.</summary>
     private const int ReadAheadBytesMax = 8 << 20;
 
     private const int ReadAheadBytesPerRunMin = 4 << 10;
