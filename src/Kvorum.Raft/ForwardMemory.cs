@@ -1,20 +1,20 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// What was answered to the requests that peers sent on, so that a message the network doubled is answered again and
-/// not done again. Bounded: what is forgotten is not answered at all.
+/// Caches the replies to forwarded requests, so that a duplicate gets the same reply and is not executed again. The
+/// cache is bounded, and a duplicate whose reply was evicted gets no reply.
 /// </summary>
 internal sealed class ForwardMemory
 {
-    /// <summary>Answers remembered per peer.</summary>
+    /// <summary>The most replies cached per peer.</summary>
     public const int AnswersMax = 256;
 
-    /// <summary>Peers remembered; more than a group has at a time.</summary>
+    /// <summary>The most peers tracked, which is more than a group can have at one time.</summary>
     public const int PeersMax = 2 * Membership.NodesMax;
 
     /// <summary>
-    /// A process numbers its requests from a random place on: so far before the newest forgotten number a request is of
-    /// another process, not an old one.
+    /// The width of the range of request ids, ending at the last evicted one, that count as evicted. Each process
+    /// starts its ids at a random value, so an id outside that range is a new request or comes from another process.
     /// </summary>
     private const ulong OldSpan = 1UL << 32;
 
@@ -38,7 +38,9 @@ internal sealed class ForwardMemory
         return null;
     }
 
-    /// <summary>It may have been answered before: nobody knows any more.</summary>
+    /// <summary>
+    /// Whether the reply to this request may have been evicted, so that the request could be a duplicate.
+    /// </summary>
     public bool MayBeForgotten(NodeId peer, ulong requestId) =>
         Of(peer) is { Forgotten: > 0 } known && unchecked(known.Forgotten - requestId) < OldSpan;
 

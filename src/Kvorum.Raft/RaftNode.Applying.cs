@@ -1,16 +1,17 @@
 namespace Kvorum.Raft;
 
-/// <summary>Hands committed entries to the state machine, and bounds the part of the log that is in memory.</summary>
+/// <summary>
+/// Applying (paper Fig. 2, all servers): at the end of each step, passes newly committed entries to the host for its
+/// state machine. This part also evicts entries, to bound the memory of the log.
+/// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>
-    /// The most entries handed out for applying and not yet reported as applied; the rest follows as they are.
-    /// </summary>
+    /// <summary>The most entries that may be passed to the host and not yet reported as applied.</summary>
     internal const int ApplyingEntriesMax = 16_384;
 
     /// <summary>
-    /// The cache of entries that no peer waits for, in case the leader changes. A larger one would keep every entry
-    /// alive until the garbage collector has promoted it.
+    /// The cache limit for entries that no peer needs, which are kept in case the leader changes. A larger cache would
+    /// keep every entry alive until the garbage collector promotes it to an older generation.
     /// </summary>
     internal const int UnneededBytesMax = 512 * 1024;
 
@@ -20,17 +21,21 @@ public sealed partial class RaftNode
     private long _applyingBytes;
     private bool _isFetchingToApply;
 
-    /// <summary>What the entries in memory take, in bytes.</summary>
+    /// <summary>The size of the entries in memory, in bytes.</summary>
     internal long LogMemoryBytes => _log.MemoryBytes;
 
     private LogIndex Settled => LogIndex.Min(_applied, _writes.Durable);
 
-    /// <summary>Not while the state machine is about to be replaced by a later state.</summary>
+    /// <summary>
+    /// Whether another committed entry may be passed to the host. Applying pauses at its limits, and while a snapshot
+    /// may replace the state machine.
+    /// </summary>
     private bool CanHandOut => _handedOut < _commit && _installing is null && _applying.Count < ApplyingEntriesMax
         && _applyingBytes <= _options.UncommittedBytesMax / 4;
 
     /// <summary>
-    /// Committed entries go to the state machine, in order, each once (paper Fig. 2, rules for all servers).
+    /// Passes committed entries to the host for applying, in order and once each (paper Fig. 2, all servers). Entries
+    /// that are not in memory are first requested from disk.
     /// </summary>
     private void HandOut()
     {
@@ -54,7 +59,10 @@ public sealed partial class RaftNode
         _effects.AddApply(entry);
     }
 
-    /// <summary>A snapshot may have been installed, or the tail replaced, while the disk read.</summary>
+    /// <summary>
+    /// Passes entries read from disk to the host for applying. Each is checked again, because a snapshot may have been
+    /// installed or the tail replaced during the read.
+    /// </summary>
     private void OnFetchedToApply(Fetched fetched)
     {
         _isFetchingToApply = false;
@@ -80,10 +88,11 @@ public sealed partial class RaftNode
         Settle();
     }
 
-    /// <summary>Releases what memory need not hold any more: what is applied and durable here.</summary>
+    /// <summary>Evicts entries that are both applied and locally durable, down to the cache limits.</summary>
     /// <remarks>
-    /// Commitment alone is not enough: the others' disks may be faster than ours for a long time. A leader that holds
-    /// too much refuses proposals. A follower cannot, so it also releases durable entries that it has yet to apply.
+    /// Being committed is not enough, because the peers' disks may be faster than the local one for a long time. A
+    /// leader that holds too much rejects proposals. A follower cannot, so it also evicts durable entries that it has
+    /// yet to apply.
     /// </remarks>
     private void Settle()
     {

@@ -1,19 +1,22 @@
 namespace Kvorum.Raft;
 
-/// <summary>Connections that break and return; losing the leader's starts an election before the timeout.</summary>
+/// <summary>
+/// Connection events from the transport, which the paper does not use. A follower that loses its connection to the
+/// leader starts a fast election, without waiting for the timeout. A leader pauses replication to a disconnected peer.
+/// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>After this many hurried pre-votes that came to nothing, the ordinary timeout takes over.</summary>
+    /// <summary>The most campaigns in one fast election, after which the normal election timeout applies.</summary>
     internal const int HurriedAttemptsMax = 10;
 
     /// <summary>
-    /// The leader whose connection broke and whom this replica hurries to replace; null when it does not hurry.
+    /// The leader whose lost connection triggered the current fast election; null if there is no fast election.
     /// </summary>
     private NodeId? _hurriedFrom;
     private int _hurriedTicks;
     private int _hurriedAttempts;
 
-    /// <summary>The tick of the first pre-vote request since this replica last had another role.</summary>
+    /// <summary>The tick at which this replica became a pre-candidate.</summary>
     private ulong _preVoteStartedAt;
 
     /// <summary>The leader or candidate that last reset the election timer, until its connection breaks.</summary>
@@ -24,7 +27,7 @@ public sealed partial class RaftNode
             ? _options.ConnectedGraceTicks
             : 0;
 
-    /// <summary>A hurried campaign that gets no answer is repeated soon, a bounded number of times.</summary>
+    /// <summary>Schedules a retry of the fast election, with jitter, unless its attempts are used up.</summary>
     private void HurryAgainIn(int ticks)
     {
         if (_hurriedFrom is null)
@@ -46,12 +49,15 @@ public sealed partial class RaftNode
         _hurriedAttempts = 0;
     }
 
-    /// <summary>Counts only in place of a message that is due, so a fast link sends and delays nothing.</summary>
+    /// <summary>
+    /// Treats a partly received large message as activity of its sender. This applies only if a message from the sender
+    /// is overdue, so a fast link is unaffected.
+    /// </summary>
     private void OnReceiveProgress(NodeId from)
     {
         if (FindPeer(from) is not { IsUnconnected: false })
         {
-            return; // The kernel of a process that has ended still delivers what it was given.
+            return; // The peer may have exited: its kernel still delivers buffered data.
         }
 
         if (_lead?.Find(from) is { } peer && _now - peer.HeardAt >= (ulong)_options.HeartbeatTicks)
@@ -81,7 +87,7 @@ public sealed partial class RaftNode
         }
         else if (_role == Role.Follower && _leader == lost.Peer)
         {
-            RefuseFollowerReads(); // What was asked there is probably lost.
+            RefuseFollowerReads(); // The read index requests on that connection are probably lost.
             if (_hurriedFrom is null && !_options.CampaignsLate)
             {
                 _hurriedFrom = lost.Peer;

@@ -1,7 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Leader election: thesis §3.4, pre-vote §9.6, check-quorum §6.2, refusal while a leader is heard §4.2.3.
+/// Leader election (paper §5.2, thesis §3.4): timers, votes and all changes of role. A follower whose timer expires
+/// runs a pre-vote (thesis §9.6), then becomes a candidate, and with a majority the leader. Voters reject candidates
+/// while they have a live leader (§4.2.3), and a leader without a responding majority steps down (check-quorum, §6.2).
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -9,7 +11,7 @@ public sealed partial class RaftNode
     private int _electionTimeout;
 
     /// <summary>
-    /// Who granted and who refused in this campaign: a bit per peer, so that a repeated answer counts once.
+    /// The peers that granted their vote in this campaign, as one bit per peer, so that a duplicate reply counts once.
     /// </summary>
     private uint _granted;
     private uint _refused;
@@ -20,8 +22,8 @@ public sealed partial class RaftNode
         _mayVote && IsElectable && !_membership.IsLearnerNext(_options.Node) && !IsRemoved && _installing is null;
 
     /// <summary>
-    /// A voter whose removal is not committed may be the only one whose log can win, so it still campaigns, without
-    /// counting itself (thesis §4.2.2).
+    /// Whether the membership lets this node campaign. A voter whose removal is uncommitted may be the only one whose
+    /// log can win, so it still campaigns, without counting its own vote (thesis §4.2.2).
     /// </summary>
     private bool IsElectable =>
         _membership.IsVoter(_options.Node) || (_memberships.IsChanging && _memberships.IsVoterInAny(_options.Node));
@@ -42,7 +44,7 @@ public sealed partial class RaftNode
         RetryFollowerReads();
         if (_role == Role.Candidate && !_ownVoteCounts)
         {
-            return; // A disk slower than the timeout must not start campaign after campaign, none of which it can win.
+            return; // Wait for the vote to be durable, or a slow disk would cause endless campaigns.
         }
 
         if (_hurriedTicks > 0 && --_hurriedTicks == 0 && CanCampaign)
@@ -70,7 +72,9 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>By the rules of the timer: a candidate whose own vote is not on disk yet goes on waiting.</summary>
+    /// <summary>
+    /// Forces an election timeout. As with the real timer, a candidate whose own vote is not durable keeps waiting.
+    /// </summary>
     private void OnElectionDue(bool skipsPreVote)
     {
         if (_lead is not null || (_role == Role.Candidate && !_ownVoteCounts))
@@ -114,7 +118,7 @@ public sealed partial class RaftNode
         _electionElapsed = 0;
         _awaited = null;
 
-        // A lone voter has nobody to collide with.
+        // A single voter cannot split the vote, so it needs no randomized timeout.
         _electionTimeout = IsLoneVoter
             ? 1
             : _chance.Between(_options.ElectionTicks, (2 * _options.ElectionTicks) - 1)
@@ -122,8 +126,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A replica that just started asks early whether a leader is needed: where there is one, its followers refuse the
-    /// pre-vote and nothing is disturbed (thesis §9.6); where a whole cluster starts, nobody has to wait out a timeout.
+    /// Sets a shorter first timeout after startup, so that a cluster that starts together elects a leader quickly. If
+    /// there already is a leader, its followers reject the pre-vote and nothing is disrupted (thesis §9.6).
     /// </summary>
     private void StartElectionTimer()
     {
@@ -135,7 +139,9 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Asks whether a campaign could be won, without disturbing anybody's term (thesis §9.6).</summary>
+    /// <summary>
+    /// Starts a pre-vote, which tests whether this node could win without changing any node's term (thesis §9.6).
+    /// </summary>
     private void PreCampaign(string reason)
     {
         _preVoteStartedAt = _role == Role.PreCandidate ? _preVoteStartedAt : _now;
@@ -148,7 +154,9 @@ public sealed partial class RaftNode
         Count();
     }
 
-    /// <summary>Enters a new term and asks for votes (paper §5.2). The own vote counts once it is on disk.</summary>
+    /// <summary>
+    /// Starts an election in a new term (paper §5.2). The candidate's own vote counts once it is durable.
+    /// </summary>
     private void Campaign(string reason, bool isTransfer)
     {
         // Votes take as long as the pre-votes did; an earlier retry would abandon a campaign that is being won.
@@ -162,8 +170,8 @@ public sealed partial class RaftNode
         _effects.AddEvent(new CampaignStarted(_term, IsPreVote: false, reason));
         HurryAgainIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
 
-        // The requests wait for the disk: they speak of a log end, and a candidate that lost part of that log in a
-        // crash could campaign in the same term again and count votes that were given to the longer log.
+        // The requests are sent after the sync, because they describe the log. A candidate that lost its term and tail
+        // in a crash could otherwise campaign in the same term again and count votes granted to its longer log.
         RequestVotes(_term, isPreVote: false, isTransfer);
     }
 
@@ -214,11 +222,12 @@ public sealed partial class RaftNode
 
         if (!request.IsTransfer && HearsLeader(request))
         {
-            // Thesis §4.2.3: without this a replica that cannot hear the leader would depose it again and again.
+            // Thesis §4.2.3: otherwise a replica that is cut off from the leader would depose it repeatedly.
             Refuse(request);
             if (_lead is null && request.LastEntry.Index < _memberships.CommittedIndex)
             {
-                // If both the candidate and the leader have moved, only this node can bring them together.
+                // Send the current addresses: if the candidate and the leader have both moved, they cannot find each
+                // other.
                 SendNotice(request.From, _memberships.CommittedIndex, _memberships.Committed);
             }
 
@@ -243,8 +252,8 @@ public sealed partial class RaftNode
             return _role == Role.Leader;
         }
 
-        // Both connections to the leader broke, the candidate's and ours: only the pre-vote names the leader, and the
-        // vote that follows is refused by everybody who did not lose it too.
+        // Fast election: the leader counts as lost if this node's connection to it broke too. A pre-vote must name the
+        // same leader. The real vote names none, so this node's connection alone decides.
         var isLost = FindPeer(leader) is { IsLinkLost: true } && (!request.IsPreVote || request.LostLeader == leader);
         return !isLost && _electionElapsed - GraceTicksOf(_awaited) < _options.ElectionTicks;
     }
@@ -260,7 +269,7 @@ public sealed partial class RaftNode
 
         if (_hurriedTicks > 0)
         {
-            // Somebody else is about to win: do not get in the way.
+            // Another node is about to win, so postpone this node's fast election.
             _hurriedTicks = (2 * _options.HurriedElectionTicksMax) + _chance.Between(1, _options.HurriedElectionTicksMax);
         }
 
@@ -268,9 +277,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Two replicas that miss the leader in the same moment would grant each other's pre-vote and then split the vote.
-    /// So of two pre-candidates the one with the better log, then the larger id, does not stand back; only for a
-    /// heartbeat's time after it asked, or a replica that is not heard could keep another one from ever winning.
+    /// Breaks the tie between simultaneous pre-candidates, which would otherwise grant each other's pre-vote and split
+    /// the vote. The more up-to-date log wins, then the larger id. Outside a fast election this lasts only one
+    /// heartbeat interval, so that a node whose messages are lost cannot block another forever.
     /// </summary>
     private bool WinsTieAgainst(RequestVote request) =>
         _role == Role.PreCandidate
@@ -306,16 +315,17 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether it is a member, or this node a voter, is not asked: the candidate's membership may be the newer one
-    /// (thesis §4.1), and it asks only who counts in it.
+    /// Whether both nodes are eligible and the candidate's log is up to date (paper §5.4.1). Membership is not checked,
+    /// because the candidate's may be newer (thesis §4.1), and it asks only its own voters.
     /// </summary>
     private bool CanVoteFor(RequestVote request) =>
         _mayVote && IsTrusted(request)
         && request.LastEntry.IsAtLeastAsUpToDateAs(_log.Last);
 
     /// <summary>
-    /// A candidate whose directory was replaced may miss what it had acknowledged, so its log proves nothing, unless its
-    /// own membership names its present directory: then it was demoted and promoted since, and knows it.
+    /// Whether the candidate's log can be trusted. After its data directory was replaced, it may lack entries that it
+    /// had acknowledged. It is trusted again once its own membership records its current incarnation, which proves its
+    /// readmission.
     /// </summary>
     private bool IsTrusted(RequestVote request)
     {
@@ -326,7 +336,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A refusal carries the own term. A real one promises by it, so it waits for the disk like a vote.
+    /// Rejects a vote request with this node's term. Except in a pre-vote, the reply waits until that term is durable.
     /// </summary>
     private void Refuse(RequestVote request)
     {
@@ -348,13 +358,13 @@ public sealed partial class RaftNode
             : _role == Role.Candidate;
         if (!isMine)
         {
-            return; // A late answer to a campaign that is over.
+            return; // The reply belongs to an earlier campaign.
         }
 
         var bit = 1U << Array.FindIndex(_peers, peer => peer.Node == reply.From);
         if (((_granted | _refused) & bit) != 0)
         {
-            return; // Votes are a set: the first answer stands.
+            return; // Only the first reply of each voter counts.
         }
 
         _granted |= reply.Granted ? bit : 0;
@@ -390,8 +400,8 @@ public sealed partial class RaftNode
 
         switch (JointQuorum.Result(incoming, outgoing))
         {
-            // Without the own vote on disk even a majority of others is not enough: this replica could forget the term
-            // it leads.
+            // Even a majority of other votes is not enough until this node's vote is durable: after a crash, it could
+            // forget the term in which it was leader.
             case VoteResult.Won when _ownVoteCounts && _role == Role.PreCandidate:
                 Campaign(_hurriedFrom is null ? "timeout" : "connection lost", isTransfer: false);
                 break;
@@ -440,7 +450,7 @@ public sealed partial class RaftNode
         _lead = NewLead(progress, termStart);
         SetRole(Role.Leader, _options.Node);
 
-        // Only an entry of the own term commits what earlier terms left behind (paper §5.4.2, §8).
+        // Entries of earlier terms can be committed only through an entry of the current term (paper §5.4.2, §8).
         AppendOwn(EntryKind.NoOp, ReadOnlyMemory<byte>.Empty);
     }
 
@@ -468,7 +478,7 @@ public sealed partial class RaftNode
         SetRole(Role.Follower, leader);
     }
 
-    /// <summary>A message of this term's leader: it lives (paper §5.2).</summary>
+    /// <summary>Follows the sender as this term's leader and resets the election timer (paper §5.2).</summary>
     private void HeardLeader(NodeId leader)
     {
         Invariant.Holds(_role != Role.Leader, "A term has at most one leader (paper §5.2).");

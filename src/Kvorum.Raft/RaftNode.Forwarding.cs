@@ -1,15 +1,21 @@
 namespace Kvorum.Raft;
 
-/// <summary>Proposals: appended by the leader (paper §5.3), sent on by a follower.</summary>
+/// <summary>
+/// Proposals, the entry point of every write. A leader appends them to its log (paper §5.3), from where they are
+/// replicated. A follower forwards them to the leader instead of redirecting the client.
+/// </summary>
 public sealed partial class RaftNode
 {
     /// <summary>Payload bytes in one <see cref="ForwardProposals"/>, unless a single command is larger.</summary>
     internal const int ForwardBytesMax = 1024 * 1024;
 
-    /// <summary>Of the last term that this process led, once that is over.</summary>
+    /// <summary>The forwarded proposals seen in this process's last term as leader, kept after it steps down.</summary>
     private SeenForwards? _formerForwards;
 
-    /// <summary>Where requests can be sent on to: nobody repeats one that is lost.</summary>
+    /// <summary>
+    /// The leader, or null if it is unknown or disconnected. Forwarding needs a connection, because lost proposals are
+    /// not resent.
+    /// </summary>
     private NodeId? ConnectedLeader =>
         _leader is { } leader && FindPeer(leader) is not { IsUnconnected: true } ? leader : null;
 
@@ -36,7 +42,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Appends all commands or, when a limit is in the way or leadership is being handed over, none.</summary>
+    /// <summary>
+    /// Appends all commands and returns the first entry's id. Appends none and returns null if a limit would be
+    /// exceeded or a leadership transfer is in progress.
+    /// </summary>
     private EntryId? TryAppend(LeaderState lead, ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
         var bytes = 0L;
@@ -45,7 +54,7 @@ public sealed partial class RaftNode
             bytes += command.Length;
         }
 
-        // A batch larger than the limit itself is taken when nothing else waits, or it could never be.
+        // An oversized batch is accepted when nothing else is pending, since it would otherwise never fit.
         // The last eighth is reserved for small commands, so that large values cannot crowd out lease renewals.
         var isSmall = bytes <= commands.Length * (long)Propose.SmallCommandBytes;
         var bytesMax = _options.UncommittedBytesMax - (isSmall ? 0 : _options.UncommittedBytesMax / 8);
@@ -92,15 +101,15 @@ public sealed partial class RaftNode
     }
 
     /// <remarks>
-    /// The reply is added here and the entries leave at the end of the step: the follower learns which entries are its
-    /// own before it gets them, so none is applied there before somebody waits for it.
+    /// The reply is queued here, before the entries are sent at the end of the step. So the follower learns which
+    /// entries are its proposals before it can apply them.
     /// </remarks>
     private void OnForwardProposals(ForwardProposals forward, bool hasRoom)
     {
         if (_lead is { } lead)
         {
-            // A copy of a message must not propose twice, and one from another term may be such a copy: it is for
-            // nobody.
+            // Ignore duplicates. A message from another term is also ignored, because it could be an undetectable
+            // duplicate.
             if (forward.Term == _term && lead.Forwards.IsFirst(forward))
             {
                 Take(lead, forward, hasRoom);
@@ -108,13 +117,14 @@ public sealed partial class RaftNode
         }
         else if (forward.Term == _term && _votedFor != _options.Node)
         {
-            // "Nothing was proposed" can be said only by one that never led the sender's term: a former leader, before
-            // a restart even, may have taken another copy. There the sender hears of the next leader.
+            // Only a node that was never leader of the sender's term may reply that nothing was proposed. A former
+            // leader may have accepted a duplicate, even before a restart; the sender then waits for the change of
+            // leader.
             Reply(forward, null);
         }
         else if (forward.Term == _lastLedTerm && _formerForwards?.IsFirst(forward) == true)
         {
-            Reply(forward, null, isHandingOver: true); // It was on its way while this process stepped down.
+            Reply(forward, null, isHandingOver: true); // The message was in flight when this node stepped down.
         }
     }
 

@@ -1,14 +1,18 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Who is a member, how that changes, and who counts: thesis ch. 4; transfer of leadership §3.10.
+/// Membership changes (thesis ch. 4) and leadership transfer (§3.10). The leader changes voters by joint consensus,
+/// promotes learners that have caught up, and demotes voters that lost data. This part also decides which nodes count
+/// in the quorums of elections, commits and reads.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>A learner is promoted by itself after it kept up for so many catch-up rounds in a row.</summary>
+    /// <summary>
+    /// The number of consecutive catch-up rounds that a learner must complete in time to be promoted automatically.
+    /// </summary>
     internal const int PromotionRounds = 3;
 
-    /// <summary>A transfer passes over a voter that was silent for so many heartbeats.</summary>
+    /// <summary>A leadership transfer avoids a voter that has been silent for this many heartbeat intervals.</summary>
     private const int SilentHeartbeatsMax = 3;
 
     private readonly MembershipHistory _memberships;
@@ -21,7 +25,9 @@ public sealed partial class RaftNode
     private ulong _lostIncarnation;
     private bool _wasTold;
 
-    /// <summary>The last term this process led: only of that one it remembers what it answered.</summary>
+    /// <summary>
+    /// The last term in which this process was leader. It can detect duplicate forwarded requests only for that term.
+    /// </summary>
     private Term? _lastLedTerm;
 
     /// <summary>The membership in force: the newest of the log, committed or not (thesis §4.1).</summary>
@@ -36,7 +42,9 @@ public sealed partial class RaftNode
     /// <summary>This node was removed from the cluster and knows it; it never campaigns again.</summary>
     public bool IsRemoved => _wasTold || _memberships.Committed.WasRemoved(_options.Node);
 
-    /// <summary>Whether this node's vote counts: its directory is the one the membership speaks of.</summary>
+    /// <summary>
+    /// Whether this node may vote, which requires that its current incarnation is the one that the cluster trusts.
+    /// </summary>
     public bool MayVote => _mayVote;
 
     private void OnChangeMembers(ChangeMembers change)
@@ -113,9 +121,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A request is sent to the leader of its term. Whoever led that term in an earlier process, or does not remember
-    /// every answer of it, may have done already what is asked, so it says nothing: the asker hears of the lost leader
-    /// by itself, and calls the outcome unknown.
+    /// Whether this node can be sure that it has not executed the request before. That requires that this process was
+    /// leader of the request's term and has not evicted its reply. Otherwise it sends no reply, and the sender
+    /// eventually reports an unknown outcome.
     /// </summary>
     private bool MayAnswer(Message request, ulong requestId) =>
         request.Term == _lastLedTerm && !_forwards.MayBeForgotten(request.From, requestId);
@@ -123,7 +131,7 @@ public sealed partial class RaftNode
     private void OnAdminReply(AdminReply reply) =>
         _effects.AddAdmin(new AdminOutcome(reply.RequestId, reply.Result, reply.Entry, reply.Reason));
 
-    /// <summary>Appends the first entry of the change, or says why not.</summary>
+    /// <summary>Validates the change and, unless it is refused or a dry run, appends its first entry.</summary>
     private (AdminResult Result, EntryId Entry, string Reason) Change(
         LeaderState lead, MembershipChange change, bool isDryRun)
     {
@@ -135,7 +143,7 @@ public sealed partial class RaftNode
             return (AdminResult.Busy, EntryId.Start, why);
         }
 
-        // Entries in flight to a learner that keeps up are not lag, however many a round trip holds.
+        // For a learner that keeps up, entries in flight do not count as lag, however long the round trip is.
         var last = lead.Find(change.Node) is { KeptRounds: >= PromotionRounds } learner
             ? learner.Match
             : _log.Last.Index;
@@ -154,13 +162,16 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// One change at a time, and only when something of the own term is committed: otherwise two leaders could change
-    /// the same membership to two whose majorities do not meet (thesis §4.1, and the correction of 2015).
+    /// Whether a change may start: the previous one and an entry of the current term must be committed. Otherwise two
+    /// leaders could create memberships with disjoint majorities (thesis §4.1, and the correction of 2015).
     /// </summary>
     private bool CanChange(LeaderState lead) =>
         !_memberships.IsChanging && _commit >= lead.TermStart;
 
-    /// <summary>What a leader changes by itself: it leaves a joint membership, demotes, promotes, and goes.</summary>
+    /// <summary>
+    /// Performs the leader's next automatic step: leaving joint consensus, resigning after its own removal, or demoting
+    /// or promoting a peer.
+    /// </summary>
     private void TendMembership(LeaderState lead)
     {
         if (!CanChange(lead))
@@ -205,13 +216,15 @@ public sealed partial class RaftNode
         return null;
     }
 
-    /// <summary>Its present directory is known and did not lose anything since it began.</summary>
+    /// <summary>
+    /// False if the node is known to have lost data and has not yet returned with a new, intact incarnation.
+    /// </summary>
     private bool CanBePromoted(NodeId node) =>
         FindStanding(node) is not { } standing
         || (!standing.IsVoid && (standing.MayVote || standing.Incarnation != 0));
 
     /// <summary>
-    /// A leader that is no member any more, and whose removal is committed, hands over and goes (thesis §4.2.2).
+    /// Transfers leadership after the leader's own removal is committed, or steps down if that fails (thesis §4.2.2).
     /// </summary>
     private void Resign(LeaderState lead)
     {
@@ -236,7 +249,7 @@ public sealed partial class RaftNode
         lead.MayCommit = true;
     }
 
-    /// <summary>Every entry that comes into the log goes by here; a membership is in force from now on.</summary>
+    /// <summary>Called for every appended entry. A membership entry takes effect immediately.</summary>
     private void NoteAppended(in LogEntry entry)
     {
         if (entry.Kind == EntryKind.Membership)
@@ -253,7 +266,7 @@ public sealed partial class RaftNode
         return membership;
     }
 
-    /// <summary>The commit index rose: perhaps over a membership.</summary>
+    /// <summary>Handles any membership that the new commit index has committed.</summary>
     private void CommitMemberships()
     {
         var before = _memberships.Committed;
@@ -302,8 +315,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The leader's progress follows the peers: who stays keeps what is known of it. A new one is sent the last entry,
-    /// the membership itself: its refusal tells where its log ends, even when nothing is written any more.
+    /// Rebuilds the leader's progress list after a membership change, keeping the state of existing peers. A new peer
+    /// is probed with the last entry, so that its rejection reveals where its log ends even in an idle cluster.
     /// </summary>
     private void FollowPeers(LeaderState lead)
     {
@@ -346,8 +359,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A voter is a node with a certain directory. Where the membership names the incarnation, that one counts; a voter
-    /// of the initial cluster counts while it is the one that was met first.
+    /// Recomputes which nodes may vote. A node must have the incarnation that the membership records for it. A voter of
+    /// the initial cluster has none recorded, and must have the incarnation that was seen first.
     /// </summary>
     private void UpdateStandings()
     {
@@ -362,15 +375,15 @@ public sealed partial class RaftNode
                 && (judged.IsVoid || !judged.MayVote || judged.Incarnation != 0);
         }
 
-        // Also while its own removal is not committed: that may need its vote. One that joined is promoted by name, so
-        // a voter without a name is an initial one whose directory is gone; but a learner may have been promoted by
-        // an entry that it has not got yet.
+        // Search all memberships, because committing this node's removal may need its vote. A promotion records the
+        // incarnation, so a joining node that is listed as a voter without one is an initial voter that lost its data.
+        // A learner may vote, because it may have been promoted by an entry that it has not received yet.
         var mine = _memberships.Find(_options.Node)?.Incarnation ?? 0;
         var mayBeUnnamed = !_options.IsJoining || _membership.IsLearner(_options.Node);
         _mayVote = mine == 0 ? _ownMayVote && mayBeUnnamed : mine == _incarnation;
 
-        // Until it was promoted with its new directory it keeps telling which one lost something: the first word may
-        // have been lost, and of the new directory the leader does not know that anything is amiss.
+        // Keep reporting the incarnation that lost entries until the new one is promoted. The first report may have
+        // been lost, and the new incarnation alone does not show the leader that data is missing.
         _hasLostTail &= mine == 0 || mine != _incarnation;
     }
 
@@ -416,11 +429,11 @@ public sealed partial class RaftNode
         var isFirstDoubt = !standing.MayVote && before is not { MayVote: false };
         if ((isAnother || isFirstDoubt || standing.IsVoid) && lead.Find(standing.Peer) is { } progress)
         {
-            // Its log is another one than the one that acknowledged: find anew where it agrees with ours.
+            // The peer no longer has the log that it acknowledged, so find the matching index again.
             progress.Forget();
             if (_membership.IsLearner(standing.Peer))
             {
-                // A voter is sent its demotion. A learner is sent the last entry, for nothing may be written any more.
+                // Probe with the last entry, since no new one may follow. A voter gets the entry that demotes it.
                 progress.BecomeProbe(LogIndex.Min(progress.Next, _log.Last.Index));
             }
         }
@@ -452,7 +465,7 @@ public sealed partial class RaftNode
     {
         if (lead.Transferee is { } under)
         {
-            lead.IsTransferToAnybody |= to is null; // A leader that stops asks only once.
+            lead.IsTransferToAnybody |= to is null; // A leader that is shutting down requests a transfer only once.
             return (AdminResult.Busy, $"leadership is being handed to node {under}.");
         }
 
@@ -478,7 +491,10 @@ public sealed partial class RaftNode
         return (AdminResult.Accepted, "");
     }
 
-    /// <summary>The deadline stays, because writes wait until it. Should both voters campaign, votes decide.</summary>
+    /// <summary>
+    /// Replaces an unresponsive transferee if the transfer has no fixed target. The deadline is not extended, because
+    /// writes are blocked until then. If both voters campaign, the election decides.
+    /// </summary>
     private void ReplaceSilentTransferee(LeaderState lead)
     {
         if (lead is { Transferee: { } target, IsTransferToAnybody: true }
@@ -495,7 +511,7 @@ public sealed partial class RaftNode
         PeerProgress? best = null;
         foreach (var peer in lead.Peers)
         {
-            // Not IsLinkLost: the last messages of a peer that has stopped may arrive after its connection is lost.
+            // Check IsUnconnected rather than IsLinkLost, which a late message from a stopped peer would clear.
             if ((to is null || peer.Node == to) && peer.Peer is { IsIncoming: true, Counts: true, IsUnconnected: false }
                 && IsActive(peer) && (best is null || MeritOf(peer).CompareTo(MeritOf(best)) > 0))
             {

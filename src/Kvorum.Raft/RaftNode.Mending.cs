@@ -1,8 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Answers peers whose log has a hole (<see cref="LogMender"/>). What is asked for is part of any log that has the
-/// entry asked about, so role, term and commit index do not matter.
+/// The serving side of log repair, which is not in the paper: sends entries to a peer whose log is corrupt (see
+/// <see cref="LogMender"/>). All logs that contain the requested entry are identical up to it, so role, term and commit
+/// index do not matter.
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -10,7 +11,7 @@ public sealed partial class RaftNode
     {
         if (FindPeer(request.From) is not { IsMendingRead: false } peer)
         {
-            return; // It asks again.
+            return; // The peer will retry.
         }
 
         if (ResultOf(request.Before) is var result && result is not MendResult.Found)
@@ -44,7 +45,8 @@ public sealed partial class RaftNode
             peer.IsMendingRead = false;
         }
 
-        // The log may have been cut, or its tail replaced, while the disk read; and a read knows no end.
+        // The log may have been truncated or its tail replaced during the read, which may also go past the requested
+        // range.
         var entries = fetched.Entries.Span;
         var count = 0;
         while (count < Math.Min(entries.Length, _options.AppendEntriesMax)

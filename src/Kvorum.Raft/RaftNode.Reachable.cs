@@ -1,31 +1,36 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// With whom this replica must be able to speak, and how it learns of nodes that its log does not know yet.
+/// Peer addresses, which the paper takes as given. This part computes the nodes that the host's transport must connect
+/// to. It also exchanges membership notices, so that a node with an outdated log learns of new addresses or of its own
+/// removal.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>A removed node is told so many times, a heartbeat apart.</summary>
+    /// <summary>The number of notices that a removed node is sent, one per heartbeat interval.</summary>
     internal const int FarewellBeats = 20;
 
     private readonly List<Farewell> _farewells = [];
 
-    /// <summary>Candidates that this log does not know, or not where they are now; never more than members.</summary>
+    /// <summary>
+    /// Candidates that the membership lacks or lists with different addresses. The list is limited to the maximum size
+    /// of a group.
+    /// </summary>
     private readonly List<MemberRecord> _candidates = [];
 
-    /// <summary>What a leader told last of members, and that this log does not know to be committed yet.</summary>
+    /// <summary>The newest membership received in a notice, kept until this log has committed it.</summary>
     private (LogIndex Index, Membership Membership)? _notice;
 
     /// <summary>
-    /// Whom the host should be able to reach: members, those whose removal is not committed yet or who are being told
-    /// of it, those that a leader named who is not known as a member yet, and candidates that are not either. The
-    /// object is another one after each change.
+    /// The nodes that the host should connect to: members, nodes whose removal is uncommitted or still being announced,
+    /// and nodes known only from a membership notice or a vote request. Each change creates a new list instance.
     /// </summary>
     public IReadOnlyList<MemberRecord> Reachable { get; private set; } = [];
 
     /// <summary>
-    /// The vote of a node that was away may be the one that is missing, and the candidate one that came meanwhile: then
-    /// only the candidate itself can say where to answer. Who has the longer log knows it best.
+    /// Learns a candidate's address from its vote request, if its log is at least as up to date as this one. A
+    /// candidate that joined while this node was offline may need this node's vote, and the request is the only source
+    /// of its address.
     /// </summary>
     private void Meet(RequestVote request)
     {
@@ -50,8 +55,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Somebody leads, so members are where the log says. Another candidate may have had its address from an entry that
-    /// is cut now, and would never be reached again.
+    /// Once a leader is known, reverts the other members to their addresses in the log. A losing candidate's address
+    /// may come from an entry that is now truncated, and would leave it unreachable.
     /// </summary>
     private void BelieveLogOfMembers(NodeId leader)
     {
@@ -74,7 +79,7 @@ public sealed partial class RaftNode
 
         foreach (var member in _memberships.Committed.Members)
         {
-            AddMissing(nodes, member); // A leader that goes still waits for the answers that commit its removal.
+            AddMissing(nodes, member); // A leader needs replies to commit its own removal.
         }
 
         foreach (var farewell in _farewells)
@@ -90,7 +95,7 @@ public sealed partial class RaftNode
                 var place = isNewer ? nodes.FindIndex(known => known.Node == member.Node) : -1;
                 if (place >= 0)
                 {
-                    nodes[place] = member; // It may have moved while this node was away.
+                    nodes[place] = member; // The member's address may have changed while this node was offline.
                 }
 
                 AddMissing(nodes, member);
@@ -105,8 +110,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Who is about to move is where it was until that is committed, which may need its answer. Only a leader knows:
-    /// all that is older than its term is committed. After a restart, the log's tail may be as well.
+    /// Returns the member with the address to use. A leader keeps the old address until the change is committed, since
+    /// that may need the member's acknowledgement. Other nodes use the newest address, because only a leader that has
+    /// committed in its term knows exactly which entries are committed.
     /// </summary>
     private MemberRecord WhereItIs(MemberRecord member) =>
         _lead is { } lead && _commit >= lead.TermStart && _memberships.Committed.Find(member.Node) is { } settled
@@ -122,7 +128,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Somebody who does not answer may not know us, or not where to answer to: the notice has the addresses.
+    /// Periodically sends the committed membership to a silent peer, which may not know this leader or its address.
     /// </summary>
     private void GiveNotice(PeerProgress peer)
     {
@@ -160,7 +166,7 @@ public sealed partial class RaftNode
     {
         if (notice.Membership.WasRemoved(_options.Node) && !IsRemoved)
         {
-            // An id is never used again, so an old notice says it as well as a new one.
+            // Node ids are never reused, so even an old notice proves the removal.
             _wasTold = true;
             _effects.AddEvent(new RemovedFromCluster());
             if (_role is not (Role.Follower or Role.Leader))

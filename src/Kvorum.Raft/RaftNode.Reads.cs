@@ -1,21 +1,28 @@
 namespace Kvorum.Raft;
 
-/// <summary>Linearizable reads without the log: read index, thesis §6.4.</summary>
+/// <summary>
+/// Linearizable reads that append nothing to the log (read index, thesis §6.4). The leader records its commit index and
+/// confirms its leadership with a round of heartbeats. The host serves the reads once it has applied that index. A
+/// follower requests the index from the leader.
+/// </summary>
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// The most rounds under way. More would only divide the same readers over more messages; one alone would let a
-    /// reader wait for the end of a round it came too late for.
+    /// The most read rounds in flight. With only one, a new read would wait for a round that it cannot join. Many more
+    /// would only spread the same reads over more messages.
     /// </summary>
     internal const int ReadRoundsMax = 4;
 
-    /// <summary>What followers of this node's clients wait for at the leader, oldest first.</summary>
+    /// <summary>This follower's read index requests that await the leader's reply, oldest first.</summary>
     private readonly List<(ulong RequestId, ulong AskedAt)> _followerReads = [];
 
     /// <summary>The tick at which a read index request was last sent.</summary>
     private ulong _readRequestedAt;
 
-    /// <summary>Never reused while the process lives; a later process never leads in the same term again.</summary>
+    /// <summary>
+    /// The number of the newest read round. It need not be durable, because a restarted node is never leader of the
+    /// same term again.
+    /// </summary>
     private ulong _lastReadRound;
 
     private void OnReadBarrier(ReadBarrier barrier)
@@ -77,7 +84,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        // Spread over the round trip: after a burst of rounds, the next reader would wait for all of it.
+        // Spread the rounds over the round-trip time. After a burst of rounds, the next read would wait a full round
+        // trip to start.
         if (lead.Rounds.Count > 0 && _now - lead.RoundStartedAt < lead.RoundTicks / ReadRoundsMax)
         {
             return;
@@ -95,7 +103,7 @@ public sealed partial class RaftNode
             }
         }
 
-        CompleteReadRounds(lead); // A lone voter confirms itself.
+        CompleteReadRounds(lead); // A single voter is its own quorum.
     }
 
     private void CompleteReadRounds(LeaderState lead)
@@ -133,7 +141,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>This replica no longer leads: what it could not confirm, it must not answer.</summary>
+    /// <summary>Rejects all unconfirmed reads when the leader steps down.</summary>
     private void RefuseReads(LeaderState lead)
     {
         while (lead.Rounds.TryDequeue(out var round))
@@ -150,7 +158,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>A read index also holds for every read that arrived before the one it was requested for.</summary>
+    /// <summary>
+    /// Completes the requested read. An accepted read index also completes all earlier reads, for which it is valid
+    /// too.
+    /// </summary>
     private void OnReadIndexReply(ReadIndexReply reply)
     {
         for (var i = 0; i < _followerReads.Count; i++)
@@ -169,7 +180,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>The leader is lost or another one: its answers may never come, so the host asks again.</summary>
+    /// <summary>Rejects the pending reads when the leader is lost or changes, so that the host retries them.</summary>
     private void RefuseFollowerReads()
     {
         foreach (var (requestId, _) in _followerReads)
@@ -181,8 +192,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A request or its response may be lost, so the newest is sent again. It keeps its id, because the response may
-    /// just be slow: it takes two round trips, each of which may last up to an election timeout.
+    /// Expires old read index requests and resends the newest, in case a message was lost. The request keeps its id,
+    /// because the reply may just be slow: it takes two round trips, each of up to an election timeout.
     /// </summary>
     private void RetryFollowerReads()
     {

@@ -1,9 +1,13 @@
 namespace Kvorum.Raft;
 
-/// <summary>Log replication: thesis §3.5 and §3.6; writing to the leader's disk in parallel §10.2.1.</summary>
+/// <summary>
+/// Log replication (paper §5.3, thesis §3.5 and §3.6). At the end of each step, the leader commits the entries that a
+/// majority has made durable and sends new ones, in parallel with its own disk write (§10.2.1). A follower checks each
+/// message against its log, replaces a conflicting tail, and acknowledges after its sync.
+/// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Old entries for a lagging peer are read at most this many messages at a time.</summary>
+    /// <summary>The size of one disk read of old entries, as a multiple of the size limit of a message.</summary>
     private const int FetchedMessages = 16;
 
     private void AppendOwn(EntryKind kind, ReadOnlyMemory<byte> payload)
@@ -14,7 +18,9 @@ public sealed partial class RaftNode
         NoteAppended(entry);
     }
 
-    /// <summary>Everything a leader does once per step, however many things the step changed.</summary>
+    /// <summary>
+    /// Does the leader's work at the end of a step: commits, advances membership changes and reads, and sends entries.
+    /// </summary>
     private void FlushLeader(LeaderState lead)
     {
         if (lead.MayCommit)
@@ -26,16 +32,18 @@ public sealed partial class RaftNode
         TendMembership(lead);
         if (_lead is null)
         {
-            return; // It was removed, and nobody is there to hand over to.
+            return; // The leader was removed and has stepped down.
         }
 
         CompleteReadRounds(lead);
         StartReadRounds(lead);
 
-        // A removed leader names its successor before it tells that the removal is committed: then nobody hears it.
+        // Send TimeoutNow before the new commit index: peers ignore a leader once they know that its removal is
+        // committed.
         FinishTransfer(lead);
 
-        // With more entries under way the next append tells; after the last one nothing would before the next tick.
+        // While entries are pending, the next append carries the commit index. Otherwise it would wait for the next
+        // tick.
         var isLast = _commit == _log.Last.Index;
         foreach (var peer in lead.Peers)
         {
@@ -65,7 +73,7 @@ public sealed partial class RaftNode
             }
             else
             {
-                TellCommit(peer); // While entries are under way, once per tick is soon enough.
+                TellCommit(peer); // Send any commit index that no append has carried yet.
             }
 
             RepeatSnapshotQuestion(peer);
@@ -79,7 +87,7 @@ public sealed partial class RaftNode
 
     private void SendHeartbeat(PeerProgress peer)
     {
-        // Never beyond what is known to match: the rest of the follower's log may be another leader's.
+        // Cap the commit index at the match index: the rest of the follower's log may come from another leader.
         var commit = LogIndex.Min(peer.Match, _commit);
         peer.CommitSent = LogIndex.Max(peer.CommitSent, commit);
         var term = commit >= _log.Start.Index ? _log.TermOf(commit) : Term.Zero;
@@ -137,7 +145,7 @@ public sealed partial class RaftNode
     {
         var messages = peer.State == ProgressState.Probe ? 1 : FetchedMessages;
 
-        // What the window cannot take would be read again. The floor keeps reads from becoming ever smaller.
+        // Read only as much as the window allows, since the rest would be read again. The minimum prevents tiny reads.
         var room = Math.Max(peer.Inflight.RoomBytes, LinkWindow.BytesMin);
         var bytes = (int)Math.Min(messages * _options.AppendBytesMax, room);
         peer.IsFetching = true;
@@ -154,7 +162,8 @@ public sealed partial class RaftNode
         peer.IsFetching = false;
         if (fetched.Entries.IsEmpty)
         {
-            // Cut in the meantime: a snapshot covers it. Otherwise ask again after the peer's next sign of life.
+            // If the entries were truncated meanwhile, send the snapshot. Otherwise retry after a later heartbeat
+            // reply.
             peer.IsPaused = true;
             peer.MovedAt = _now;
             if (_snapshot is { } snapshot && snapshot.LastIncluded.Index >= peer.Next && peer.State != ProgressState.Snapshot)
@@ -181,7 +190,8 @@ public sealed partial class RaftNode
 
     /// <summary>How many fetched entries fit one message; 0 when they are not the peer's next ones any more.</summary>
     /// <remarks>
-    /// The disk may still hold a tail that was replaced since; index and term identify an entry (paper §5.3).
+    /// Each entry is checked by index and term (paper §5.3), because the disk may still hold a tail that has been
+    /// replaced.
     /// </remarks>
     private int CountSendable(PeerProgress peer, ReadOnlySpan<LogEntry> entries, out int bytes)
     {
@@ -211,7 +221,7 @@ public sealed partial class RaftNode
         var previous = append.Previous;
         RequireCommittedKept(previous, append.Entries.Span);
 
-        // What is committed here is in every later leader's log (paper §5.4.3), so it needs no comparing.
+        // Committed entries are in every later leader's log (paper §5.4.3), so they need no consistency check.
         if (previous.Index > _commit && !_log.Contains(previous))
         {
             var hint = _log.LastAtMost(previous.Index, previous.Term);
@@ -236,7 +246,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Only a leader whose majority lost what it had stored can contradict a committed entry.</summary>
+    /// <summary>
+    /// Stops this node if the leader contradicts a committed entry, which is possible only if a majority lost durable
+    /// data.
+    /// </summary>
     private void RequireCommittedKept(EntryId previous, ReadOnlySpan<LogEntry> entries)
     {
         if (previous.Index > _commit)
@@ -257,7 +270,8 @@ public sealed partial class RaftNode
         new(_options.Group, _options.Node, leader, _term, true, match, AwaitsCommits ? EntryId.Start : _log.Last);
 
     /// <summary>
-    /// Skips what the log has, cuts a tail that differs, appends the rest (paper Fig. 2, steps 3 and 4).
+    /// Skips entries that the log already has, truncates a conflicting tail and appends the rest (paper Fig. 2, steps 3
+    /// and 4). Returns whether anything was appended.
     /// </summary>
     private bool AcceptEntries(LogIndex previous, ReadOnlySpan<LogEntry> entries)
     {
@@ -274,7 +288,7 @@ public sealed partial class RaftNode
 
         if (known == entries.Length)
         {
-            return false; // Also when the log goes on after them: a late message must not cut it.
+            return false; // Keep any later entries: a delayed message must not truncate the log.
         }
 
         if (entries[known].Index <= _log.Last.Index)
@@ -330,7 +344,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// The follower does not have what we sent after: look for the last place where the logs agree (paper §5.3).
+    /// Handles a rejected append by lowering the peer's next index, to find the last entry on which the logs match
+    /// (paper §5.3).
     /// </summary>
     private void BackUp(PeerProgress peer, AppendReply reply)
     {
@@ -344,11 +359,11 @@ public sealed partial class RaftNode
             }
         }
 
-        // Neither the refused index nor anything the hint rules out can be where the logs agree.
+        // The logs can match only before the rejected index, and at or before the follower's hint.
         var agree = LogIndex.Min(_log.LastAtMost(reply.Hint.Index, reply.Hint.Term).Index.Next, reply.Match);
         if (!peer.Peer.MayVote && reply.Match <= peer.Match)
         {
-            peer.Forget(); // A replaced directory: what an earlier process acknowledged is not there.
+            peer.Forget(); // The peer has lost entries that it acknowledged earlier.
             peer.BecomeProbe(agree);
             return;
         }
@@ -356,14 +371,15 @@ public sealed partial class RaftNode
         switch (peer.State)
         {
             case ProgressState.Replicate when reply.Match > peer.Match:
-                peer.BecomeProbe(peer.Match.Next); // A message was lost: the ones after it came to nothing.
+                peer.BecomeProbe(peer.Match.Next); // A message was lost, so the later ones were rejected.
                 break;
             case ProgressState.Probe when reply.Match == peer.Next.Previous:
                 var refused = peer.Next;
                 peer.BecomeProbe(agree);
                 if (peer.Next == refused)
                 {
-                    // It refuses what it once acknowledged: asked again after a heartbeat, not as fast as it answers.
+                    // The peer rejects an entry that it once acknowledged. Wait a heartbeat interval, to avoid a busy
+                    // loop.
                     peer.IsPaused = true;
                     peer.MovedAt = _now;
                 }
@@ -393,16 +409,17 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A heartbeat's commit is at most what this replica acknowledged in this term. Its log ends before that, or has
-    /// another entry there, so its disk lost what was durable: damage of the last record, or an older copy put back.
-    /// With it a vote may be lost too, so this replica votes no more; it is brought up to date like a replaced one.
-    /// What is left of the log is not believed to be the leader's before the leader has compared it.
+    /// Handles the discovery that this node lost durable entries. A heartbeat's commit index never exceeds what this
+    /// node acknowledged, so if that entry is missing, the last record was corrupted or the disk was restored from an
+    /// older copy. A vote may be lost too, so the node stops voting until it is readmitted. Its remaining log must pass
+    /// the leader's consistency check again.
     /// </summary>
     private void LoseTail(Heartbeat heartbeat)
     {
         if (!_hasLostTail)
         {
-            // The host begins a new life: the directory draws another incarnation, under which it may be promoted.
+            // The host reacts to the event by generating a new incarnation, under which this node can be promoted
+            // again.
             _hasLostTail = true;
             _lostIncarnation = _incarnation;
             _ownMayVote = false;
@@ -451,8 +468,9 @@ public sealed partial class RaftNode
             return;
         }
 
-        SendHeartbeat(peer); // A restarted peer hears at once who leads.
-        lead.IsTimeoutNowSent &= lead.Transferee != made.Node; // It may have been lost, and a copy is ignored.
+        SendHeartbeat(peer); // This lets a restarted peer learn the leader immediately.
+        // Resend TimeoutNow, which may have been lost. A duplicate is ignored.
+        lead.IsTimeoutNowSent &= lead.Transferee != made.Node;
         if (peer.State == ProgressState.Snapshot)
         {
             AskSnapshotPlace(peer);
@@ -463,7 +481,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Commits what a majority has made durable, if it is of the own term (paper §5.3, §5.4.2).</summary>
+    /// <summary>
+    /// Commits the highest index that is durable on a majority, if its entry is from the current term (paper §5.3,
+    /// §5.4.2).
+    /// </summary>
     private void CommitByCounting(LeaderState lead)
     {
         var reached = new LogIndex(ReachedByVoters(lead, _writes.Durable.Value, static peer => peer.Match.Value));

@@ -1,17 +1,24 @@
 namespace Kvorum.Raft;
 
-/// <summary>Log compaction and the transfer of Raft snapshots: paper §7, thesis ch. 5.</summary>
+/// <summary>
+/// Log compaction and snapshot transfer (paper §7, thesis ch. 5). After the host takes a snapshot, this part truncates
+/// the log. When replication needs a truncated entry, the leader streams the snapshot in chunks and the follower
+/// installs it. The host does all file I/O.
+/// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>
-    /// The most entries the log keeps before a taken snapshot for peers that are being brought up to date.
-    /// </summary>
+    /// <summary>The most additional entries that log truncation retains for peers that are catching up.</summary>
     internal const ulong LaggardEntriesMax = 1_000_000;
 
-    /// <summary>The same in bytes, or twice the snapshot's size if that is more.</summary>
+    /// <summary>
+    /// The most additional log bytes retained for peers that are catching up, unless twice the snapshot's size is more.
+    /// </summary>
     private const long LaggardBytesMax = 1024L * 1024 * 1024;
 
-    /// <summary>A peer whose transfer is interrupted is awaited one election timeout for each so many bytes.</summary>
+    /// <summary>
+    /// After a transfer is interrupted, the leader retains the log for one election timeout per this many bytes of the
+    /// snapshot.
+    /// </summary>
     private const ulong BytesPerTimeoutAwaited = 4 << 20;
 
     private const ulong TimeoutsAwaitedMax = 600;
@@ -22,13 +29,13 @@ public sealed partial class RaftNode
     private (NodeId Leader, SnapshotDescriptor Snapshot)? _incoming;
 
     /// <summary>
-    /// Chunks were handed to the host, which stores them and, when the file is complete then, installs the snapshot; a
-    /// question alone may find it complete. Until the host has answered all of them, nothing is handed out for
-    /// applying, this replica does not campaign, and no chunk of another transfer is taken.
+    /// The snapshot whose chunks the host is storing. Any chunk, even an empty probe, may complete the file and make
+    /// the host install it. So until the host has responded to all of them, this replica applies no entries, does not
+    /// campaign, and accepts no other transfer.
     /// </summary>
     private SnapshotDescriptor? _installing;
 
-    /// <summary>How many chunks the host has not answered.</summary>
+    /// <summary>The number of chunk writes that the host has not completed.</summary>
     private int _chunksAtHost;
 
     private void OnSnapshotTaken(SnapshotTaken taken)
@@ -36,7 +43,9 @@ public sealed partial class RaftNode
         var last = taken.Snapshot.LastIncluded;
         if (_snapshot is { } old && last.Index < old.LastIncluded.Index)
         {
-            return; // Overtaken by one from the leader. One of the same place has taken the other's file.
+            // A snapshot from the leader is newer. One with an equal index is accepted, since it has replaced the old
+            // file.
+            return;
         }
 
         Invariant.Holds(last.Index <= _applied || last.Index <= _handedOut, "A snapshot holds only what was applied.");
@@ -51,8 +60,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A live peer that is being caught up must find the log where its snapshot ends, or it would need snapshot after
-    /// snapshot; within a limit, because a log is cut to save space.
+    /// Lowers the truncation index to retain the entries that live, lagging peers need. Otherwise such a peer could
+    /// need one snapshot after another. The retention is limited, to bound disk usage.
     /// </summary>
     private LogIndex KeepForLaggards(LogIndex cut, long snapshotBytes)
     {
@@ -69,7 +78,8 @@ public sealed partial class RaftNode
             if (IsAwaited(peer) && needed >= _log.Start.Index && needed < cut)
             {
                 kept = LogIndex.Min(kept, needed);
-                snapshotBytes = Math.Max(snapshotBytes, (long)peer.SnapshotBytes); // The new one may have no body.
+                // The new snapshot may have no body, so also consider the size of the one that was sent.
+                snapshotBytes = Math.Max(snapshotBytes, (long)peer.SnapshotBytes);
             }
         }
 
@@ -77,7 +87,10 @@ public sealed partial class RaftNode
         return LogIndex.Max(kept, floor);
     }
 
-    /// <summary>The larger a transfer, the more it costs to start again, and the longer a restart may take.</summary>
+    /// <summary>
+    /// Whether the peer responded recently enough to retain the log for it. A larger transfer gets more time, because
+    /// it costs more to repeat and the peer may take longer to restart.
+    /// </summary>
     private bool IsAwaited(PeerProgress peer) => _now - peer.HeardAt < (ulong)_options.ElectionTicks
         * Math.Clamp((peer.Snapshot?.Length ?? 0) / BytesPerTimeoutAwaited, 1, TimeoutsAwaitedMax);
 
@@ -86,7 +99,7 @@ public sealed partial class RaftNode
         Invariant.Holds(_snapshot is not null, "Only a snapshot cuts the log.");
         if (!IsActive(peer))
         {
-            peer.IsPaused = true; // Nobody there; its next sign of life brings us back here.
+            peer.IsPaused = true; // The peer is unresponsive. Its next heartbeat reply triggers another attempt.
             return;
         }
 
@@ -96,7 +109,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Asks the peer where to go on: the start of a transfer, and the repair after anything was lost.
+    /// Probes the peer for its offset with an empty chunk, at the start of a transfer and after a possible loss.
     /// </summary>
     private void AskSnapshotPlace(PeerProgress peer)
     {
@@ -179,7 +192,7 @@ public sealed partial class RaftNode
         if (_lead is not { } lead || lead.Find(read.Peer) is not { } peer
             || read.Snapshot != peer.Snapshot || !peer.Stream.IsDue(read.Offset))
         {
-            return; // Of a transfer that is over, or a place it has left.
+            return; // The transfer has ended or moved to another offset.
         }
 
         if (!read.Data.IsEmpty)
@@ -204,19 +217,18 @@ public sealed partial class RaftNode
             && (_installing != install.Snapshot || _incoming?.Leader != install.From
                 || _chunksAtHost >= _options.SnapshotChunksInflightMax))
         {
-            return; // The host is at work; the leader notices what is missing and sends it again.
+            return; // The host is busy. The leader will detect the dropped chunk and resend it.
         }
 
         if (last.Index <= _commit || _log.Contains(last))
         {
             if (_installing is not null)
             {
-                return; // Once the host has answered what it was given, nothing is missing any more.
+                return; // Reply only after the host has completed its pending chunk writes.
             }
 
-            // The log has all the snapshot stands for, so it keeps what follows (paper §7, Fig. 13 rule 6), and the
-            // state machine gets there by applying: the snapshot itself is not needed. A snapshot holds only committed
-            // entries.
+            // The log already has every entry that the snapshot covers, so keep the log (paper §7, Fig. 13 rule 6) and
+            // skip the snapshot. It covers only committed entries, so advancing the commit index is enough.
             AdvanceCommit(last.Index);
             _incoming = null;
             _effects.AddSendAfterSync(Installed(install.From, last, install.Snapshot.Length));
@@ -258,12 +270,12 @@ public sealed partial class RaftNode
         Invariant.Holds(_lead is null, "A leader installs nothing.");
         if (_installing != installed.Snapshot)
         {
-            return; // Chunks that came behind the last one found the file complete, too.
+            return; // This is a duplicate report, caused by a chunk that arrived after the file was complete.
         }
 
         Invariant.Holds(last.Index >= _handedOut, "A snapshot never takes the state machine back.");
         _installing = null;
-        _chunksAtHost = 0; // What is left there belongs to a file that is complete.
+        _chunksAtHost = 0; // Any pending chunk writes belong to the completed file.
         _snapshot = installed.Snapshot;
         if (!_log.Contains(last))
         {

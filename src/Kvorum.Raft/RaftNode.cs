@@ -2,11 +2,16 @@ using System.Diagnostics;
 
 namespace Kvorum.Raft;
 
-/// <summary>One replica's consensus as a function: <see cref="Step"/> turns an input into effects.</summary>
+/// <summary>
+/// The Raft algorithm for one replica, as a deterministic state machine. <see cref="Step"/> takes one input, such as a
+/// tick, a message or a proposal, and returns the <see cref="Effects"/>: messages to send, entries to write and entries
+/// to apply. The host (<c>Replica</c> in Kvorum.Node) performs them and reports their completion as further inputs.
+/// </summary>
 /// <remarks>
-/// The partial files follow the chapters of the thesis: Election, Replication, Reads, Snapshots, Membership with
-/// Reachable, Forwarding; and Mending. They share the state below; state that only a leader has is in
-/// <see cref="LeaderState"/>.
+/// This file holds the shared state and dispatches inputs to the other parts. Read Election, Forwarding, Replication
+/// and Applying first: they implement Figure 2 of the Raft paper, which DESIGN.md maps rule by rule. Reads, Snapshots
+/// and Membership follow Ongaro's thesis. Connections, Reachable and Mending (log repair) go beyond both. State that
+/// only a leader has is in <see cref="LeaderState"/>.
 /// </remarks>
 public sealed partial class RaftNode
 {
@@ -33,7 +38,10 @@ public sealed partial class RaftNode
     private LogIndex _applied;
     private WriteId _lastWrite;
 
-    /// <summary>The log on disk must first be replaced by this start: a crash came between snapshot and log.</summary>
+    /// <summary>
+    /// The log start that the first step must write, if the node crashed between installing a snapshot and resetting
+    /// its log.
+    /// </summary>
     private EntryId? _unwrittenStart;
 
     public RaftNode(RaftOptions options, RecoveredState recovered)
@@ -85,7 +93,7 @@ public sealed partial class RaftNode
     /// <summary>Encoded bytes of the entries that this replica started with.</summary>
     public long RecoveredLogBytes { get; }
 
-    /// <summary>How far the state machine is known to have come.</summary>
+    /// <summary>The last index that the host has reported as applied.</summary>
     public LogIndex AppliedIndex => _applied;
 
     /// <summary>The last entry that is on this node's disk.</summary>
@@ -103,28 +111,28 @@ public sealed partial class RaftNode
     /// <summary>The last <see cref="CommitInterest"/>.</summary>
     public bool AwaitsCommits { get; private set; } = true;
 
-    /// <summary>This replica leads and is handing over.</summary>
+    /// <summary>Whether this replica is the leader and is transferring leadership.</summary>
     public bool IsTransferring => _lead?.Transferee is not null;
 
     /// <summary>Payload bytes that this leader has not yet both applied and made durable; 0 on others.</summary>
     public long UnsettledBytes => _lead?.UnsettledBytes ?? 0;
 
-    /// <summary>Whom this replica gave its vote in <see cref="Term"/>.</summary>
+    /// <summary>The candidate that this replica voted for in <see cref="Term"/>.</summary>
     public NodeId? VotedFor => _votedFor;
 
-    /// <summary>Without a leader's sign of life this replica campaigns after so many ticks.</summary>
+    /// <summary>The current randomized election timeout, in ticks.</summary>
     public int ElectionTimeoutTicks => _electionTimeout;
 
-    /// <summary>Ticks since the last sign of life, vote given, or own campaign.</summary>
+    /// <summary>The ticks since the last message from the leader, granted vote or campaign.</summary>
     public int ElectionElapsedTicks => _electionElapsed;
 
-    /// <summary>Whether this vote counts in the campaign under way.</summary>
+    /// <summary>Whether the node has granted its vote in this replica's current campaign.</summary>
     public bool HasVoteOf(NodeId node) => _role is Role.PreCandidate or Role.Candidate
         && (node == _options.Node
             ? _ownVoteCounts
             : Array.FindIndex(_peers, peer => peer.Node == node) is >= 0 and var at && ((_granted >> at) & 1) != 0);
 
-    /// <summary>The entry at an index behind <see cref="LogStart"/> and up to <see cref="LastEntry"/>.</summary>
+    /// <summary>Gets the entry at an index after <see cref="LogStart"/> and up to <see cref="LastEntry"/>.</summary>
     /// <returns>Whether its content is still in memory; term and index are known in any case.</returns>
     public bool TryGetEntry(LogIndex index, out LogEntry entry)
     {
@@ -133,13 +141,13 @@ public sealed partial class RaftNode
         return isInMemory;
     }
 
-    /// <summary>Whether the log has this entry; false also for what was cut from its beginning.</summary>
+    /// <summary>Whether the log has this entry; false for entries before <see cref="LogStart"/>.</summary>
     public bool Contains(EntryId entry) => _log.Contains(entry);
 
-    /// <summary>Whether the peer's directory is the one whose votes count; true for a node that is no peer.</summary>
+    /// <summary>Whether the peer's current incarnation is eligible to vote; true for an unknown node.</summary>
     public bool MayVoteOf(NodeId peer) => FindPeer(peer) is not { MayVote: false };
 
-    /// <summary>Null when this replica does not lead.</summary>
+    /// <summary>The leader's state; null if this replica is not the leader.</summary>
     internal LeaderState? Lead => _lead;
 
     /// <summary>Progress of every peer as the leader sees it, by id; empty when this replica does not lead.</summary>
@@ -218,7 +226,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What follows from the input for all: a leader sends, committed entries are handed out, the write is noted.
+    /// Finishes every step: does the leader's pending work, passes committed entries to the host, and records the
+    /// step's write.
     /// </summary>
     private void EndStep()
     {
@@ -238,7 +247,7 @@ public sealed partial class RaftNode
     {
         if (message.Group != _options.Group || message.To != _options.Node || message.From == _options.Node)
         {
-            return; // Of another group, or for another node.
+            return; // The message is for another group or node.
         }
 
         if (FindPeer(message.From) is { } peer)
@@ -251,8 +260,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        // These decide about the term themselves: a vote may be refused without entering the candidate's term
-        // (thesis §4.2.3), and what a client's node asks for is not bound to a term.
+        // These messages bypass the term check below. A vote may be rejected without adopting the candidate's term
+        // (thesis §4.2.3), and replies to forwarded requests and log repair are valid in any term.
         switch (message)
         {
             case RequestVote request: OnRequestVote(request); return;
@@ -260,7 +269,7 @@ public sealed partial class RaftNode
             case ReadIndexReply reply: EnterTerm(message); OnReadIndexReply(reply); return;
             case AdminReply reply: EnterTerm(message); OnAdminReply(reply); return;
             case MendRequest request: OnMendRequest(request); return;
-            case MendReply: return; // This log is whole by now.
+            case MendReply: return; // The repair has already finished.
         }
 
         if (message.Term < _term
@@ -275,19 +284,22 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A leader may lead with a membership this log does not have yet, and a candidate may need this vote, so both are
-    /// heard although they are no members here (thesis §4.1). Whoever answers, or asks a leader, must be one: a removed
-    /// node is not heard.
+    /// Whether this kind of message is accepted from a non-member. Messages from leaders and candidates are, because
+    /// their membership may be newer than this log's (thesis §4.1). Messages from followers are accepted only from
+    /// members.
     /// </summary>
     private static bool IsHeardFromStrangers(Message message) => message
         is AppendEntries or Heartbeat or InstallSnapshot or RequestVote or TimeoutNow or MembershipNotice
         or ForwardReply or ReadIndexReply or AdminReply;
 
-    /// <summary>A leader that was removed still has one thing to say: who comes after it (thesis §4.2.2).</summary>
+    /// <summary>
+    /// Whether this is the current leader's <see cref="TimeoutNow"/>, which is accepted even after its removal (thesis
+    /// §4.2.2).
+    /// </summary>
     private bool IsHandedOver(Message message) =>
         message is TimeoutNow && message.From == _leader && message.Term == _term;
 
-    /// <summary>Whoever speaks in a newer term, our term is over (paper §5.1).</summary>
+    /// <summary>Adopts the message's term and becomes a follower, if that term is newer (paper §5.1).</summary>
     private void EnterTerm(Message message)
     {
         if (message.Term > _term && !message.IsFromTheFuture)
@@ -324,12 +336,12 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A leader of an older term learns the newer one and steps down (paper §5.1). Its message is not a leader's sign
-    /// of life: the election timer runs on. Late replies are dropped.
+    /// Handles a message from an older term. A stale leader is sent the current term, so that it steps down (paper
+    /// §5.1). Other messages are dropped, and the election timer is not reset.
     /// </summary>
     /// <remarks>
-    /// Always with a heartbeat's answer: the sender may lead the newer term by now, and a refusal of the entries or the
-    /// snapshot it once sent would read as one of those it sends in this term.
+    /// The reply is always a <see cref="HeartbeatReply"/>. The sender may have become leader of the current term, and
+    /// would mistake a rejection of its old entries or snapshot for a rejection of current ones.
     /// </remarks>
     private void RefuseStale(Message message)
     {

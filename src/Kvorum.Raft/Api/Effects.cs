@@ -1,7 +1,12 @@
 namespace Kvorum.Raft;
 
-/// <summary>What the host must do after a step, in this order. Valid until the next step of the same replica.</summary>
-/// <remarks>The Debug build marks the object at each step, so that a kept reference is found at once.</remarks>
+/// <summary>
+/// The actions that the host must perform after a step, in the order of the properties. The object is valid until the
+/// next step of the same replica.
+/// </summary>
+/// <remarks>
+/// In the Debug build, each step invalidates the previous object, so that use of a stale reference fails at once.
+/// </remarks>
 public sealed class Effects
 {
     private readonly List<Message> _send = [];
@@ -16,13 +21,15 @@ public sealed class Effects
     private readonly List<WriteChunk> _chunkWrites = [];
     private readonly List<RaftEvent> _events = [];
 
-    /// <summary>May leave at once, even while <see cref="Append"/> is still being written (thesis §10.2.1).</summary>
+    /// <summary>
+    /// Messages to send immediately, even while <see cref="Append"/> is still being written (thesis §10.2.1).
+    /// </summary>
     public IReadOnlyList<Message> Send => Current(_send);
 
     /// <summary>
-    /// The number of the durable write of this step: <see cref="HardState"/>, then <see cref="LogStart"/>, then
-    /// <see cref="Append"/>. <see cref="WriteId.None"/> when there is nothing to write. The host answers with <see
-    /// cref="Persisted"/>.
+    /// The id of this step's disk write, or <see cref="WriteId.None"/> if there is nothing to write. The host writes
+    /// <see cref="HardState"/>, <see cref="LogStart"/> and <see cref="Append"/> in that order, and then reports
+    /// <see cref="Persisted"/>.
     /// </summary>
     public WriteId Write { get; internal set; }
 
@@ -30,8 +37,8 @@ public sealed class Effects
     public HardState? HardState { get; internal set; }
 
     /// <summary>
-    /// The log now starts right after this entry (an installed snapshot replaced everything before and, when it did not
-    /// match, everything after it); null when unchanged. Written before <see cref="Append"/>.
+    /// If not null, an installed snapshot has replaced the log, which now starts right after this entry. The host
+    /// writes this before <see cref="Append"/>.
     /// </summary>
     public EntryId? LogStart { get; internal set; }
 
@@ -41,43 +48,41 @@ public sealed class Effects
     public IReadOnlyList<LogEntry> Append => Current(_append);
 
     /// <summary>
-    /// Votes and append replies: leave only when this step's write <em>and all earlier ones</em> are durable (thesis
-    /// §3.8).
+    /// Vote messages and acknowledgements, which the host sends only when this step's write <em>and all earlier
+    /// ones</em> are durable (thesis §3.8).
     /// </summary>
     public IReadOnlyList<Message> SendAfterSync => Current(_sendAfterSync);
 
-    /// <summary>Entries that are committed now, in order, each handed out once.</summary>
+    /// <summary>Committed entries to apply, in log order. Each entry is returned only once.</summary>
     public IReadOnlyList<LogEntry> Apply => Current(_apply);
 
-    /// <summary>The answer to a <see cref="Propose"/> input; null after every other input.</summary>
+    /// <summary>The outcome of a <see cref="Propose"/> input; null after every other input.</summary>
     public ProposeOutcome? Proposed { get; internal set; }
 
-    /// <summary>What became of batches forwarded to the leader.</summary>
+    /// <summary>The outcomes of batches that were forwarded to the leader.</summary>
     public IReadOnlyList<ForwardOutcome> Forwarded => Current(_forwarded);
 
-    /// <summary>What became of <see cref="ReadBarrier"/> inputs.</summary>
+    /// <summary>The outcomes of <see cref="ReadBarrier"/> inputs.</summary>
     public IReadOnlyList<ReadOutcome> Reads => Current(_reads);
 
-    /// <summary>
-    /// What became of <see cref="ChangeMembers"/> and <see cref="TransferLeadership"/> inputs.
-    /// </summary>
+    /// <summary>The outcomes of <see cref="ChangeMembers"/> and <see cref="TransferLeadership"/> inputs.</summary>
     public IReadOnlyList<AdminOutcome> Admin => Current(_admin);
 
     /// <summary>
-    /// Durable entries that are not in memory, for a lagging peer or this node; answered by <see cref="Fetched"/>.
+    /// Requests to read entries from disk, for a peer or for this node. The host responds with <see cref="Fetched"/>.
     /// </summary>
     public IReadOnlyList<FetchEntries> Fetches => Current(_fetches);
 
-    /// <summary>Snapshot chunks to be read for a lagging peer; answered by <see cref="ChunkRead"/>.</summary>
+    /// <summary>Snapshot chunks to read for a lagging peer. The host responds with <see cref="ChunkRead"/>.</summary>
     public IReadOnlyList<ReadChunk> ChunkReads => Current(_chunkReads);
 
     /// <summary>
-    /// Snapshot chunks to be stored; answered by <see cref="ChunkWritten"/>, the last one by <see
-    /// cref="SnapshotInstalled"/>.
+    /// Snapshot chunks to store. The host responds with <see cref="ChunkWritten"/>, or with
+    /// <see cref="SnapshotInstalled"/> once the snapshot is complete.
     /// </summary>
     public IReadOnlyList<WriteChunk> ChunkWrites => Current(_chunkWrites);
 
-    /// <summary>Facts for the log and the metrics.</summary>
+    /// <summary>Events for logging and metrics.</summary>
     public IReadOnlyList<RaftEvent> Events => Current(_events);
 
     internal void AddSend(Message message) => _send.Add(message);
@@ -102,7 +107,9 @@ public sealed class Effects
 
     internal void AddEvent(RaftEvent raftEvent) => _events.Add(raftEvent);
 
-    /// <summary>The effects object the next step fills: this one again, in the Debug build a new one.</summary>
+    /// <summary>
+    /// Returns an empty object for the next step: this one after clearing it, or a new one in the Debug build.
+    /// </summary>
     internal Effects ForNextStep()
     {
 #if DEBUG
@@ -146,77 +153,85 @@ public sealed class Effects
 #endif
 }
 
-/// <summary>How a batch of proposals began.</summary>
+/// <summary>The immediate result of proposing a batch of commands.</summary>
 public enum ProposeResult : byte
 {
-    /// <summary>This replica leads: the commands are entries from <see cref="ProposeOutcome.First"/> on.</summary>
+    /// <summary>
+    /// This replica is the leader and appended the commands, starting at <see cref="ProposeOutcome.First"/>.
+    /// </summary>
     Appended = 1,
 
-    /// <summary>This replica follows: the batch is on its way to the leader.</summary>
+    /// <summary>This replica is a follower and forwarded the batch to the leader.</summary>
     Forwarded = 2,
 
     /// <summary>No leader is known; nothing was proposed and nothing kept. Safe to retry.</summary>
     NoLeader = 3,
 
     /// <summary>
-    /// The leader hands over, or its unacknowledged entries reach a limit; nothing was proposed. Safe to retry.
+    /// A leadership transfer is in progress, or the batch would exceed a limit. Nothing was proposed, so it is safe to
+    /// retry.
     /// </summary>
     Refused = 4,
 }
 
-/// <summary>The answer to <see cref="Propose"/>.</summary>
-/// <param name="First">Appended: id of the first entry; the others follow by one.</param>
-/// <param name="Leader">Forwarded: to whom.</param>
+/// <summary>The outcome of a <see cref="Propose"/> input.</summary>
+/// <param name="First">If the batch was appended, the id of its first entry. The others follow consecutively.</param>
+/// <param name="Leader">If the batch was forwarded, the leader that it was sent to.</param>
 public readonly record struct ProposeOutcome(ProposeResult Result, EntryId First, NodeId? Leader);
 
-/// <summary>What became of a forwarded batch.</summary>
+/// <summary>The outcome of a batch that was forwarded to the leader.</summary>
 /// <param name="Accepted">
-/// True: entries from <paramref name="First"/> on, not committed yet. False: nothing was proposed, safe to retry. A
-/// batch whose leader vanished gets no outcome: its fate is unknown, the host's deadline ends the wait.
+/// True if the commands were appended from <paramref name="First"/> on; they may not be committed yet. False if nothing
+/// was proposed, so a retry is safe. If the leader is lost, no outcome is reported, and the host has to end the wait.
 /// </param>
 /// <param name="Offset">
-/// A large batch is forwarded in parts, each with its own outcome: the first command of this part.
+/// The position in the batch of this part's first command. A large batch is forwarded in parts, each with its own
+/// outcome.
 /// </param>
 /// <param name="Count">How many commands this part has.</param>
 public readonly record struct ForwardOutcome(ulong RequestId, bool Accepted, EntryId First, int Offset, int Count)
 {
-    /// <summary>Refused only because leadership is moving: the next leader will take it.</summary>
+    /// <summary>
+    /// Whether the batch was rejected because leadership is moving, so it can be sent to the next leader.
+    /// </summary>
     public bool IsHandingOver => !Accepted && First != EntryId.Start;
 }
 
-/// <summary>What became of a read barrier.</summary>
-/// <param name="Accepted">True: read once applied up to <paramref name="Index"/>. False: no leader confirmed it; ask
-/// again.</param>
+/// <summary>The outcome of a <see cref="ReadBarrier"/>.</summary>
+/// <param name="Accepted">
+/// True if the read may run once <paramref name="Index"/> is applied. False if no leader confirmed it, so the host must
+/// retry.
+/// </param>
 public readonly record struct ReadOutcome(ulong RequestId, bool Accepted, LogIndex Index);
 
 /// <summary>
-/// What a request to change the membership or the leader came to. Stable numbers: they are on the wire.
+/// The result of a membership change or leadership transfer request. The values are part of the wire format.
 /// </summary>
 public enum AdminResult : byte
 {
-    /// <summary>The leader does it.</summary>
+    /// <summary>The leader accepted the request.</summary>
     Accepted = 1,
 
-    /// <summary>It is not allowed; nothing happened.</summary>
+    /// <summary>The request is not allowed and had no effect.</summary>
     Refused = 2,
 
-    /// <summary>Not now; nothing happened. A little later it may be granted.</summary>
+    /// <summary>The request cannot run now and had no effect. A later retry may succeed.</summary>
     Busy = 3,
 
-    /// <summary>No leader is known, or whoever was asked leads no more; nothing happened.</summary>
+    /// <summary>No leader is known, or the receiver is no longer the leader. The request had no effect.</summary>
     NoLeader = 4,
 }
 
-/// <summary>What became of a request to change the membership or the leader.</summary>
-/// <param name="Entry">Accepted change: its first entry, not committed yet.</param>
-/// <param name="Reason">Refused or busy: why, for a person.</param>
+/// <summary>The outcome of a membership change or leadership transfer request.</summary>
+/// <param name="Entry">The first entry of an accepted membership change, which may not be committed yet.</param>
+/// <param name="Reason">A human-readable reason, if the result is refused or busy.</param>
 public readonly record struct AdminOutcome(ulong RequestId, AdminResult Result, EntryId Entry, string Reason);
 
 /// <summary>
 /// Read entries from <paramref name="From"/> on, up to <paramref name="BytesMax"/> bytes but at least one.
 /// </summary>
 /// <param name="Before">
-/// For a <see cref="MendRequest"/>: the entry it asks about. (0, 0) for a peer that lags.
+/// The entry that a <see cref="MendRequest"/> asks about, or (0, 0) if the read is not for a log repair.
 /// </param>
 public readonly record struct FetchEntries(NodeId Peer, LogIndex From, int BytesMax, EntryId Before = default);
 

@@ -1,6 +1,8 @@
 namespace Kvorum.Raft;
 
-/// <summary>What a replica is told. One input, one <see cref="RaftNode.Step"/>, one set of effects.</summary>
+/// <summary>
+/// An input to a replica. Each call of <see cref="RaftNode.Step"/> takes one input and returns its effects.
+/// </summary>
 public abstract record Input;
 
 /// <summary>One step of logical time passed (10 ms by default).</summary>
@@ -9,13 +11,10 @@ public sealed record Tick : Input
     public static Tick Instance { get; } = new();
 }
 
-/// <summary>
-/// The election timer has run out now, however long it had to go: somebody wants to see what follows. A leader has no
-/// such timer.
-/// </summary>
+/// <summary>Makes the election timer expire immediately, for experiments and tests. A leader ignores it.</summary>
 /// <param name="SkipsPreVote">
-/// It becomes a candidate in a new term at once, as without pre-votes (paper §5.2): two of them can split the vote, and
-/// one alone deposes a healthy leader.
+/// Whether the replica becomes a candidate in a new term without a pre-vote (paper §5.2). Two such candidates can split
+/// the vote, and a single one deposes a healthy leader.
 /// </param>
 public sealed record ElectionDue(bool SkipsPreVote = false) : Input;
 
@@ -23,27 +22,34 @@ public sealed record ElectionDue(bool SkipsPreVote = false) : Input;
 public sealed record Receive(Message Message) : Input
 {
     /// <summary>
-    /// False: the log's disk has no room, so a leader refuses commands that another node forwards. It must be told, for
-    /// a later copy of the message must not be taken after its sender was told that nothing was proposed.
+    /// Whether the log's disk has free space. If not, a leader rejects forwarded commands. The Raft core makes that
+    /// rejection itself, so that it cannot later accept a duplicate of a message that was reported as not proposed.
     /// </summary>
     public bool HasRoom { get; init; } = true;
 }
 
 /// <summary>
-/// Clients of this node wish these commands; answered by <see cref="Effects.Proposed"/> in the same step.
+/// Proposes commands for this node's clients. <see cref="Effects.Proposed"/> holds the outcome in the same step.
 /// </summary>
 /// <param name="Commands">Payloads, 1 or more, at most <see cref="RaftOptions.ProposalsMax"/>.</param>
 /// <param name="RequestId">
-/// Names the batch in <see cref="Effects.Forwarded"/> when a follower forwards it; rises, never 0.
+/// Identifies the batch in <see cref="Effects.Forwarded"/> if a follower forwards it. Ids increase and are never 0.
 /// </param>
 public sealed record Propose(ReadOnlyMemory<ReadOnlyMemory<byte>> Commands, ulong RequestId) : Input
 {
-    /// <summary>Commands of this average size are still taken when larger ones are refused.</summary>
+    /// <summary>
+    /// A batch whose commands average at most this size may use the capacity that is reserved for small commands.
+    /// </summary>
     public const int SmallCommandBytes = 1024;
 }
 
-/// <summary>Clients of this node wish to read; answered by <see cref="Effects.Reads"/> now or later.</summary>
-/// <param name="RequestId">Names all reads that joined; rises, never 0, never reused by a retry.</param>
+/// <summary>
+/// Requests a read index for linearizable reads. The outcome appears in <see cref="Effects.Reads"/>, in this step or a
+/// later one.
+/// </summary>
+/// <param name="RequestId">
+/// Identifies the batch of reads. Ids increase, are never 0, and are not reused by a retry.
+/// </param>
 public sealed record ReadBarrier(ulong RequestId) : Input;
 
 /// <summary>The write <paramref name="Id"/> and all before it are durable.</summary>
@@ -53,8 +59,8 @@ public sealed record Persisted(WriteId Id) : Input;
 public sealed record Applied(LogIndex Index) : Input;
 
 /// <summary>
-/// Whether somebody on this node, such as a watcher, waits for other nodes' writes. If not, the leader may send the
-/// commit index with the next entries or tick instead of in a message of its own. Initially true.
+/// Whether a client of this node, such as a watcher, waits for other nodes' writes. If not, the leader may send the
+/// commit index with the next entries or tick instead of in a separate message. Initially true.
 /// </summary>
 public sealed record CommitInterest(bool AwaitsCommits) : Input;
 
@@ -65,7 +71,7 @@ public sealed record SnapshotTaken(SnapshotDescriptor Snapshot) : Input;
 public sealed record SnapshotInstalled(SnapshotDescriptor Snapshot) : Input;
 
 /// <summary>The entries asked for by <see cref="Effects.Fetches"/> were read.</summary>
-/// <param name="Peer">For whom.</param>
+/// <param name="Peer">The node for which the entries were read.</param>
 /// <param name="Entries">Consecutive entries from the asked index on; empty when they are no longer in the log.</param>
 /// <param name="Before">As in <see cref="FetchEntries"/>.</param>
 public sealed record Fetched(NodeId Peer, ReadOnlyMemory<LogEntry> Entries, EntryId Before = default) : Input;
@@ -74,16 +80,16 @@ public sealed record Fetched(NodeId Peer, ReadOnlyMemory<LogEntry> Entries, Entr
 /// <param name="Data">Empty when the snapshot is gone; the leader then offers its newest one.</param>
 public sealed record ChunkRead(NodeId Peer, SnapshotDescriptor Snapshot, ulong Offset, ReadOnlyMemory<byte> Data) : Input;
 
-/// <summary>
-/// A chunk asked to be stored by <see cref="Effects.ChunkWrites"/> was stored, or turned out useless.
-/// </summary>
+/// <summary>The host has stored or discarded a chunk from <see cref="Effects.ChunkWrites"/>.</summary>
 /// <param name="From">The leader that sent it.</param>
 /// <param name="NextOffset">
-/// The first byte not stored yet; smaller than expected when the transfer must go back.
+/// The offset of the first byte that is not stored yet. It is lower than expected if the sender must rewind.
 /// </param>
 public sealed record ChunkWritten(NodeId From, SnapshotDescriptor Snapshot, ulong NextOffset) : Input;
 
-/// <summary>The connection to <paramref name="Peer"/> broke: a hint, never a fact (the peer may live).</summary>
+/// <summary>
+/// The connection to <paramref name="Peer"/> broke. This is only a hint: the peer may still be running.
+/// </summary>
 public sealed record ConnectionLost(NodeId Peer) : Input;
 
 /// <summary>There is a connection to <paramref name="Peer"/> again.</summary>
@@ -96,34 +102,41 @@ public sealed record ConnectionMade(NodeId Peer) : Input;
 public sealed record ReceiveProgress(NodeId Peer) : Input;
 
 /// <summary>
-/// Whether <paramref name="Peer"/> counts as a voter: false once its directory was replaced, because it may have voted
-/// before and does not know. Its votes and acknowledgements are then ignored; it is still sent the log. May name this
-/// node itself, which then neither votes nor campaigns.
+/// Reports whether <paramref name="Peer"/> is eligible to vote. A node whose data directory was replaced is not,
+/// because it may have forgotten a vote. Its votes and acknowledgements are then ignored, but it still receives the
+/// log. If the input names this node as ineligible, this node neither votes nor campaigns.
 /// </summary>
-/// <param name="MayVote">Decides while the membership names no incarnation of the peer.</param>
+/// <param name="MayVote">
+/// Whether the peer may vote. Applies only while the membership records no incarnation for it.
+/// </param>
 /// <param name="Incarnation">
-/// The peer's present directory; where the membership names one, only that one counts. 0: not known.
+/// The id of the peer's current data directory, or 0 if unknown. If the membership records an incarnation, the two must
+/// match.
 /// </param>
 /// <param name="IsVoid">
-/// This very directory lost what it had acknowledged: it does not count even where the membership names it.
+/// Whether this incarnation has lost entries that it acknowledged. It then does not count, even if the membership
+/// records it.
 /// </param>
 public sealed record Standing(NodeId Peer, bool MayVote, ulong Incarnation = 0, bool IsVoid = false) : Input;
 
 /// <summary>
-/// Hand leadership over (thesis §3.10); answered by <see cref="Effects.Admin"/> now or, when the leader is asked,
-/// later.
+/// Requests a leadership transfer (thesis §3.10). The outcome appears in <see cref="Effects.Admin"/>: in this step, or
+/// later if the request is forwarded to the leader.
 /// </summary>
 /// <param name="To">A voter; null to choose by <see cref="RankSuccessors"/>, then by progress.</param>
-/// <param name="RequestId">Names the answer; 0: a replica that does not lead asks nobody.</param>
+/// <param name="RequestId">Identifies the outcome. If it is 0, a follower does not forward the request.</param>
 public sealed record TransferLeadership(NodeId? To = null, ulong RequestId = 0) : Input;
 
-/// <summary>Whom a transfer without a target prefers: the highest rank. A voter that is not listed has 0.</summary>
+/// <summary>
+/// Ranks the voters for a leadership transfer without a target, which prefers the highest rank. Unlisted voters have
+/// rank 0.
+/// </summary>
 public sealed record RankSuccessors(IReadOnlyList<(NodeId Node, int Rank)> Ranks) : Input;
 
 /// <summary>
-/// Change the membership; answered by <see cref="Effects.Admin"/> now or, when the leader is asked, later. Accepted
-/// means appended, not committed.
+/// Requests a membership change. The outcome appears in <see cref="Effects.Admin"/>: in this step, or later if the
+/// request is forwarded to the leader. An accepted change is appended, but may not be committed yet.
 /// </summary>
-/// <param name="IsDryRun">Only whether the leader would do it.</param>
-/// <param name="RequestId">Names the answer; rises, never 0.</param>
+/// <param name="IsDryRun">Whether the leader only validates the change.</param>
+/// <param name="RequestId">Identifies the outcome. Ids increase and are never 0.</param>
 public sealed record ChangeMembers(MembershipChange Change, bool IsDryRun, ulong RequestId) : Input;

@@ -1,32 +1,34 @@
 namespace Kvorum.Raft;
 
-/// <summary>What one replica tells another. One-way: a reply is a message of its own.</summary>
+/// <summary>A one-way message from one replica to another. A reply is a separate message.</summary>
 /// <param name="Group">The group both replicas belong to.</param>
 /// <param name="From">The sender.</param>
 /// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term, or the term it would campaign in for a pre-vote.</param>
 public abstract record Message(GroupId Group, NodeId From, NodeId To, Term Term)
 {
-    /// <summary>Whether <see cref="Term"/> is one nobody has entered yet (pre-votes, thesis §9.6).</summary>
+    /// <summary>
+    /// Whether <see cref="Term"/> is only a proposed term, which the receiver must not adopt (pre-vote, thesis §9.6).
+    /// </summary>
     public virtual bool IsFromTheFuture => false;
 }
 
-/// <summary>
-/// Candidate → voter: give me your vote (paper Fig. 2, §5.2); with <paramref name="IsPreVote"/>: would you (thesis
-/// §9.6).
-/// </summary>
+/// <summary>Candidate → voter: requests a vote (paper Fig. 2, §5.2) or a pre-vote (thesis §9.6).</summary>
 /// <param name="LastEntry">The candidate's last log entry (paper §5.4.1).</param>
-/// <param name="IsPreVote">A question without consequences: nobody changes term or vote for it.</param>
+/// <param name="IsPreVote">Whether this is a pre-vote, which changes neither the term nor the vote of any node.</param>
 /// <param name="LostLeader">
 /// Pre-vote only: the leader whose connection the candidate saw break; a voter that lost its own connection to the same
 /// leader may grant although its election timeout has not passed. Null for an ordinary timeout.
 /// </param>
 /// <param name="IsTransfer">
-/// A leader asked for this campaign (thesis §3.10): do not refuse it because a leader is heard.
+/// Whether the election is part of a leadership transfer (thesis §3.10). Voters then consider the request even if they
+/// have a live leader.
 /// </param>
-/// <param name="Incarnation">The directory by which the candidate's membership names it; 0 for none.</param>
+/// <param name="Incarnation">
+/// The incarnation that the candidate's membership records for the candidate; 0 for none.
+/// </param>
 /// <param name="Candidate">
-/// Who the candidate is and where: a voter that was away when it joined could not answer it otherwise. Null for none.
+/// The candidate's name and addresses, or null. A voter that was offline when the candidate joined needs them to reply.
 /// </param>
 public sealed record RequestVote(
     GroupId Group, NodeId From, NodeId To, Term Term, EntryId LastEntry, bool IsPreVote, NodeId? LostLeader, bool IsTransfer,
@@ -37,7 +39,8 @@ public sealed record RequestVote(
 }
 
 /// <summary>
-/// Voter → candidate (paper Fig. 2). A granted pre-vote carries the asked term, a refusal the voter's own.
+/// Voter → candidate (paper Fig. 2). A granted pre-vote carries the requested term, and a rejection carries the voter's
+/// term.
 /// </summary>
 public sealed record VoteReply(GroupId Group, NodeId From, NodeId To, Term Term, bool IsPreVote, bool Granted)
     : Message(Group, From, To, Term)
@@ -62,15 +65,16 @@ public sealed record AppendEntries(
 /// refused <see cref="AppendEntries.Previous"/>.
 /// </param>
 /// <param name="Hint">
-/// Refused: where the leader should look next: the follower's last entry with an index at most Previous and a term at
-/// most Previous's term (fast conflict back-up, paper §5.3 end). Accepted: the follower's last entry if it has no
-/// <see cref="CommitInterest"/>, else zero. Older builds send zero and ignore the field.
+/// In a rejection, the follower's last entry whose index and term are at most those of
+/// <see cref="AppendEntries.Previous"/>; the leader continues its search there (paper §5.3, end). In an acceptance, the
+/// follower's last entry if it has no <see cref="CommitInterest"/>, else zero; older builds send zero and ignore the
+/// field.
 /// </param>
 /// <param name="HasLostTail">
-/// Refused: the follower acknowledged up to <paramref name="Match"/> in this term, and its log, which ends at
-/// <paramref name="Hint"/>, no longer has that: what it acknowledged is void.
+/// Whether the follower has lost entries that it acknowledged in this term, up to <paramref name="Match"/>. Its log now
+/// ends at <paramref name="Hint"/>, and its earlier acknowledgements are invalid.
 /// </param>
-/// <param name="Incarnation">With a lost tail: the directory that lost it; 0 where there are none.</param>
+/// <param name="Incarnation">The incarnation that lost those entries, or 0.</param>
 public sealed record AppendReply(
     GroupId Group,
     NodeId From,
@@ -83,50 +87,57 @@ public sealed record AppendReply(
     ulong Incarnation = 0)
     : Message(Group, From, To, Term);
 
-/// <summary>Leader → follower: I still lead (paper §5.2). Answered at once, never after a sync.</summary>
+/// <summary>
+/// Leader → follower: asserts leadership (paper §5.2). The follower replies without waiting for its disk.
+/// </summary>
 /// <param name="Commit">
-/// At most what the leader knows to match on the follower. With its term, because a disk that lost its newest write may
-/// hold another entry there; term 0 when the leader's log begins behind it.
+/// The last committed entry that the follower is known to have. It includes the term, because a disk that lost its
+/// newest write may hold another entry at that index. The term is 0 if the leader has truncated that entry.
 /// </param>
 /// <param name="ReadRound">The newest read round this heartbeat asks to confirm (thesis §6.4); 0 for none.</param>
 public sealed record Heartbeat(GroupId Group, NodeId From, NodeId To, Term Term, EntryId Commit, ulong ReadRound)
     : Message(Group, From, To, Term);
 
 /// <summary>
-/// Follower → leader: heard in this term; confirms every read round up to <paramref name="ReadRound"/>.
+/// Follower → leader: acknowledges a heartbeat and confirms every read round up to <paramref name="ReadRound"/>.
 /// </summary>
 public sealed record HeartbeatReply(GroupId Group, NodeId From, NodeId To, Term Term, ulong ReadRound)
     : Message(Group, From, To, Term);
 
 /// <summary>Leader → follower: a chunk of a Raft snapshot (paper Fig. 13, §7).</summary>
-/// <param name="Snapshot">Which snapshot.</param>
+/// <param name="Snapshot">The snapshot that the chunk belongs to.</param>
 /// <param name="Offset">Where <paramref name="Data"/> starts in the file, in bytes.</param>
 /// <param name="Data">
-/// Up to <see cref="RaftOptions.SnapshotChunkBytesMax"/> bytes; empty asks only "where do I go on?".
+/// Up to <see cref="RaftOptions.SnapshotChunkBytesMax"/> bytes. An empty chunk only asks for the follower's current
+/// offset.
 /// </param>
 public sealed record InstallSnapshot(
     GroupId Group, NodeId From, NodeId To, Term Term, SnapshotDescriptor Snapshot, ulong Offset, ReadOnlyMemory<byte> Data)
     : Message(Group, From, To, Term);
 
 /// <summary>Follower → leader: the snapshot is stored up to <paramref name="NextOffset"/>, or installed.</summary>
-/// <param name="LastIncluded">Which snapshot is meant.</param>
+/// <param name="LastIncluded">Identifies the snapshot by its last entry.</param>
 /// <param name="NextOffset">The first byte the follower does not have.</param>
-/// <param name="Installed">The snapshot is durable and in force; replication goes on after it.</param>
+/// <param name="Installed">
+/// Whether the snapshot is durable and installed, so that replication can resume after it.
+/// </param>
 public sealed record InstallSnapshotReply(
     GroupId Group, NodeId From, NodeId To, Term Term, EntryId LastIncluded, ulong NextOffset, bool Installed)
     : Message(Group, From, To, Term)
 {
     /// <summary>
-    /// It names no snapshot, and only says that a large message is still arriving. Older builds take this response,
-    /// unlike any other, as a sign of life and do nothing else.
+    /// Whether this reply names no snapshot and only reports that a large message is still arriving. This message type
+    /// is used because it is the only one that older builds count as activity and otherwise ignore.
     /// </summary>
     internal bool IsProgressReport => LastIncluded == EntryId.Start;
 }
 
 /// <summary>Follower → leader: propose these commands for my clients.</summary>
 /// <param name="RequestId">Chosen by the follower, unique while its process lives.</param>
-/// <param name="Offset">Where in the batch <paramref name="Commands"/> begin: a large one travels in parts.</param>
-/// <param name="Commands">Payloads of the entries to be.</param>
+/// <param name="Offset">
+/// The position of <paramref name="Commands"/> in the batch, since a large batch is sent in parts.
+/// </param>
+/// <param name="Commands">The payloads of the entries to append.</param>
 public sealed record ForwardProposals(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, int Offset, ReadOnlyMemory<ReadOnlyMemory<byte>> Commands)
     : Message(Group, From, To, Term);
@@ -134,7 +145,7 @@ public sealed record ForwardProposals(
 /// <summary>
 /// Leader → follower: the forwarded commands became entries from <paramref name="First"/> on, or none did.
 /// </summary>
-/// <param name="Offset">Which part of the batch: its first command.</param>
+/// <param name="Offset">The position in the batch of this part's first command.</param>
 /// <param name="Count">How many commands the part has.</param>
 /// <param name="Accepted">False: this node does not lead or is overloaded; nothing was proposed.</param>
 /// <param name="First">In a refusal: the sender's last entry if leadership is moving, else zero.</param>
@@ -142,78 +153,88 @@ public sealed record ForwardReply(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, int Offset, int Count, bool Accepted, EntryId First)
     : Message(Group, From, To, Term);
 
-/// <summary>Follower → leader: at which index may my readers read (thesis §6.4)?</summary>
+/// <summary>Follower → leader: requests a read index (thesis §6.4).</summary>
 public sealed record ReadIndexRequest(GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId)
     : Message(Group, From, To, Term);
 
 /// <summary>
-/// Leader → follower: leadership was confirmed after the request came; read once applied to <paramref name="Index"/>.
+/// Leader → follower: leadership was confirmed after the request arrived, so the follower may read once it has applied
+/// <paramref name="Index"/>.
 /// </summary>
-/// <param name="Accepted">False: this node does not lead; ask again.</param>
+/// <param name="Accepted">
+/// False if the sender is not the leader or has too many pending reads. The follower must retry.
+/// </param>
 public sealed record ReadIndexReply(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, bool Accepted, LogIndex Index)
     : Message(Group, From, To, Term);
 
-/// <summary>Leader → follower: campaign at once, I hand over leadership (thesis §3.10).</summary>
+/// <summary>
+/// Leader → follower: start an election immediately, to complete a leadership transfer (thesis §3.10).
+/// </summary>
 public sealed record TimeoutNow(GroupId Group, NodeId From, NodeId To, Term Term) : Message(Group, From, To, Term);
 
 /// <summary>
-/// Leader → a node that does not answer, or was removed: who is a member and where. It changes no membership; the
-/// receiver learns whom to answer, or that it was removed.
+/// Carries the committed membership to a node that is unresponsive, out of date or removed. The receiver's own
+/// membership does not change: it only learns the members' addresses, or that it was removed.
 /// </summary>
-/// <param name="Index">Where in the log <paramref name="Membership"/> stands; it is committed.</param>
+/// <param name="Index">The log index of <paramref name="Membership"/>, which is committed.</param>
 public sealed record MembershipNotice(
     GroupId Group, NodeId From, NodeId To, Term Term, LogIndex Index, Membership Membership)
     : Message(Group, From, To, Term);
 
-/// <summary>Follower → leader: change the membership for my operator.</summary>
+/// <summary>Follower → leader: forwards an operator's request for a membership change.</summary>
 public sealed record ChangeRequest(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, bool IsDryRun, MembershipChange Change)
     : Message(Group, From, To, Term);
 
-/// <summary>Follower → leader: hand leadership over for my operator.</summary>
-/// <param name="Target">Null: the most advanced voter.</param>
+/// <summary>Follower → leader: forwards an operator's request for a leadership transfer.</summary>
+/// <param name="Target">The new leader, or null to let the leader choose.</param>
 public sealed record TransferRequest(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, NodeId? Target)
     : Message(Group, From, To, Term);
 
-/// <summary>Leader → follower: what became of a <see cref="ChangeRequest"/> or <see cref="TransferRequest"/>.</summary>
-/// <param name="Entry">Accepted change: its first entry, not committed yet.</param>
-/// <param name="Reason">Refused or busy: why, for a person.</param>
+/// <summary>Leader → follower: the outcome of a <see cref="ChangeRequest"/> or <see cref="TransferRequest"/>.</summary>
+/// <param name="Entry">The first entry of an accepted membership change, which may not be committed yet.</param>
+/// <param name="Reason">A human-readable reason, if the result is refused or busy.</param>
 public sealed record AdminReply(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, AdminResult Result, EntryId Entry, string Reason)
     : Message(Group, From, To, Term);
 
 /// <summary>
-/// A node whose log has a hole → peer: what comes before this entry in your log? Answered in any role and term.
+/// Node with a corrupt log → peer: requests the entries that precede a given entry, for log repair. The peer replies in
+/// any role and term.
 /// </summary>
-/// <param name="Before">An entry of the asking node's log: whoever has it has all before it alike (paper §5.3).</param>
+/// <param name="Before">
+/// An intact entry of the sender's log. All logs that contain it are identical up to it (paper §5.3).
+/// </param>
 /// <param name="First">The lowest index that is wanted.</param>
 public sealed record MendRequest(
     GroupId Group, NodeId From, NodeId To, Term Term, EntryId Before, LogIndex First)
     : Message(Group, From, To, Term);
 
-/// <summary>Peer → a node whose log has a hole.</summary>
+/// <summary>Peer → node with a corrupt log: the reply to a <see cref="MendRequest"/>.</summary>
 /// <param name="Before">The entry that was asked about; with <see cref="MendResult.Found"/> the sender has it.</param>
 /// <param name="Previous">Found: the entry just before <paramref name="Entries"/> in the sender's log.</param>
 /// <param name="Entries">
-/// Found: entries in front of <paramref name="Before"/>, from the lowest wanted one that the sender has; empty when
-/// only <paramref name="Previous"/> is wanted.
+/// If found, entries that precede <paramref name="Before"/>, starting at the lowest requested index that the sender
+/// has. Empty if only <paramref name="Previous"/> is needed.
 /// </param>
 public sealed record MendReply(
     GroupId Group, NodeId From, NodeId To, Term Term, MendResult Result, EntryId Before, EntryId Previous,
     ReadOnlyMemory<LogEntry> Entries)
     : Message(Group, From, To, Term);
 
-/// <summary>What a peer has to say to a <see cref="MendRequest"/>. Stable numbers: they are on the wire.</summary>
+/// <summary>
+/// The result of a log repair request (<see cref="MendRequest"/>). The values are part of the wire format.
+/// </summary>
 public enum MendResult : byte
 {
-    /// <summary>Entries, and where they belong.</summary>
+    /// <summary>The sender has the entry, and the reply describes the log before it.</summary>
     Found = 1,
 
-    /// <summary>The sender's log never had the entry, or not any more.</summary>
+    /// <summary>The sender's log does not contain the entry.</summary>
     Unknown = 2,
 
-    /// <summary>The sender's log has the entry, or had it, and nothing before it.</summary>
+    /// <summary>The sender's log no longer has any entries before the requested one.</summary>
     Gone = 3,
 }

@@ -11,26 +11,28 @@ public sealed record RaftOptions
     /// <summary>This replica's group.</summary>
     public required GroupId Group { get; init; }
 
-    /// <summary>Where all chance comes from; must differ from start to start and node to node.</summary>
+    /// <summary>The seed of all randomness in the replica. It must differ between nodes and between starts.</summary>
     public required ulong Seed { get; init; }
 
     /// <summary>
-    /// The data directory's incarnation, by which a membership names it; 0 where there are none (tests without hosts).
+    /// The random id of the data directory, which the membership records when it promotes this node; 0 in tests without
+    /// a host.
     /// </summary>
     public ulong Incarnation { get; init; }
 
-    /// <summary>This replica did not begin with the cluster: it joined one, and votes by a promotion only.</summary>
+    /// <summary>Whether this replica joined an existing cluster. If so, it becomes a voter only by promotion.</summary>
     public bool IsJoining { get; init; }
 
-    /// <summary>Where vote requests ask to be answered; null for the peer URL in the membership.</summary>
+    /// <summary>The reply address to put in vote requests; null to use the peer URL in the membership.</summary>
     public string? PeerUrl { get; init; }
 
-    /// <summary>A leader's heartbeats, in ticks. Default 10 (100 ms).</summary>
+    /// <summary>The interval between a leader's heartbeats, in ticks. Default 10 (100 ms).</summary>
     public int HeartbeatTicks { get; init; } = 10;
 
     /// <summary>
-    /// Without a leader's sign of life for this long plus a random share of the same length, a follower campaigns; a
-    /// leader that hears no majority for this long steps down. In ticks, default 100 (1 s, so 1 to 2 s).
+    /// The election timeout, in ticks. A follower campaigns after a random time of one to two timeouts without a
+    /// message from the leader. A leader steps down after one timeout without responses from a majority. Default 100 (1
+    /// s).
     /// </summary>
     public int ElectionTicks { get; init; } = 100;
 
@@ -40,11 +42,15 @@ public sealed record RaftOptions
     /// </summary>
     public int ConnectedGraceTicks { get; init; }
 
-    /// <summary>Campaigns only after every other voter's timeout, and not sooner for a broken connection.</summary>
+    /// <summary>
+    /// Whether this replica waits one extra election timeout and starts no fast elections, so that other voters
+    /// campaign first.
+    /// </summary>
     public bool CampaignsLate { get; init; }
 
     /// <summary>
-    /// After a broken connection to the leader a pre-vote starts within 1 to this many ticks. Default 5 (10 to 50 ms).
+    /// The longest delay of a fast election: after the connection to the leader breaks, a pre-vote starts within 1 to
+    /// this many ticks. Default 5 (10 to 50 ms).
     /// </summary>
     public int HurriedElectionTicksMax { get; init; } = 5;
 
@@ -56,10 +62,10 @@ public sealed record RaftOptions
     /// </summary>
     public int AppendBytesMax { get; init; } = 64 * 1024;
 
-    /// <summary>The most unanswered <see cref="AppendEntries"/> per peer. Default 256.</summary>
+    /// <summary>The most unacknowledged <see cref="AppendEntries"/> messages per peer. Default 256.</summary>
     public int InflightMessagesMax { get; init; } = 256;
 
-    /// <summary>The most unanswered payload bytes per peer. Default 16 MiB.</summary>
+    /// <summary>The most unacknowledged payload bytes per peer. Default 16 MiB.</summary>
     public int InflightBytesMax { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
@@ -78,8 +84,8 @@ public sealed record RaftOptions
     public int SnapshotChunkBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The most chunks of a snapshot under way to one peer, and the most a receiver has its host store at a time.
-    /// Default 32: 2 MiB, which a way there and back of 40 ms carries at 50 MiB/s.
+    /// The most snapshot chunks in flight to one peer, and the most that a receiver queues for storing. Default 32, or
+    /// 2 MiB, which allows 50 MiB/s at a round-trip time of 40 ms.
     /// </summary>
     public int SnapshotChunksInflightMax { get; init; } = 32;
 
@@ -87,28 +93,32 @@ public sealed record RaftOptions
     public int ReadsMax { get; init; } = 4096;
 
     /// <summary>
-    /// Applied entries kept in the log before a taken snapshot, so that a follower just behind needs no snapshot.
-    /// Default 10,000.
+    /// The number of entries that log truncation keeps before a snapshot, so that a slightly lagging follower needs no
+    /// snapshot. Default 10,000.
     /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
-    /// <summary>About the most bytes that those entries may take. Default 256 MiB.</summary>
+    /// <summary>The approximate size limit of the <see cref="TrailingEntries"/>, in bytes. Default 256 MiB.</summary>
     public long TrailingBytesMax { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// The log in memory is kept and freed in blocks of two to this power, in entries. Default 9: 20 KB, below the size
-    /// where the collector treats an array as large. Tests use tiny blocks.
+    /// The base-2 logarithm of the number of entries in a block of the in-memory log. The default, 9, gives 20 KB,
+    /// which stays off the large object heap. Tests use tiny blocks.
     /// </summary>
     internal int LogBlockBits { get; init; } = 9;
 }
 
-/// <summary>What a replica finds on disk when it starts.</summary>
+/// <summary>The state that a replica recovers from disk at startup.</summary>
 /// <param name="HardState">Term and vote; zero and null on a new directory.</param>
-/// <param name="LogStart">The entry just before the first one in the log; (0, 0) for a whole log.</param>
+/// <param name="LogStart">
+/// The entry just before the first one in the log; (0, 0) if the log was never truncated.
+/// </param>
 /// <param name="Snapshot">
 /// The newest durable snapshot; null for none. Not newer than the last entry unless the log is empty.
 /// </param>
-/// <param name="Applied">What the state machine already holds: the snapshot's index for an engine in memory.</param>
+/// <param name="Applied">
+/// The last index that the state machine has applied. For an in-memory engine, it is the snapshot's index.
+/// </param>
 /// <param name="Membership">The membership at <paramref name="Applied"/>; on a new directory the initial
 /// cluster.</param>
 /// <param name="Entries">All entries after <paramref name="LogStart"/> that the log holds, oldest first.</param>
@@ -124,10 +134,14 @@ public sealed record RecoveredState(
     bool MayVote,
     IReadOnlyList<NodeId> NonVoters)
 {
-    /// <summary>What the host remembers of peers' directories, as if they came back with the ones it knows.</summary>
+    /// <summary>
+    /// The peers' voting eligibility, based on the incarnations that the host last recorded for them.
+    /// </summary>
     public IReadOnlyList<Standing> Standings { get; init; } = [];
 
-    /// <summary>An entry of the log that the host knows to be committed. The first step hands it out.</summary>
+    /// <summary>
+    /// An index that the host knows to be committed. The first step starts applying the entries up to it.
+    /// </summary>
     public LogIndex Committed { get; init; }
 
     /// <inheritdoc cref="IStoredEntries.Scan"/>

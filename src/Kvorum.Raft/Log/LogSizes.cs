@@ -1,9 +1,9 @@
 namespace Kvorum.Raft;
 
-/// <summary>How many bytes lie between two places of a log, to within <paramref name="strideBytes"/>.</summary>
+/// <summary>Estimates the number of bytes between two log indexes, to within <paramref name="strideBytes"/>.</summary>
 internal sealed class LogSizes(long strideBytes)
 {
-    /// <summary>The running total before an entry, noted once per stride.</summary>
+    /// <summary>Samples of the running total before an entry, one per stride.</summary>
     private readonly List<(LogIndex Index, long Before)> _marks = [];
 
     /// <summary>Encoded bytes of all entries added.</summary>
@@ -11,7 +11,7 @@ internal sealed class LogSizes(long strideBytes)
 
     public void Add(in LogEntry entry)
     {
-        // An entry at or below a mark replaces the tail.
+        // An entry at or below a sampled index replaces the log's tail, so drop the samples of that tail.
         while (_marks.Count > 0 && _marks[^1].Index >= entry.Index)
         {
             Total = _marks[^1].Before;
@@ -29,7 +29,8 @@ internal sealed class LogSizes(long strideBytes)
     public void Forget(LogIndex upTo) => _marks.RemoveAll(mark => mark.Index <= upTo);
 
     /// <summary>
-    /// Where to cut so that about <paramref name="bytes"/> remain up to <paramref name="last"/>; 0 if there are fewer.
+    /// Returns the index up to which to truncate so that about <paramref name="bytes"/> remain before
+    /// <paramref name="last"/>, or 0 if the log is smaller.
     /// </summary>
     public LogIndex CutFor(LogIndex last, long bytes)
     {

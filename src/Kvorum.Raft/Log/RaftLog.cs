@@ -6,20 +6,24 @@ namespace Kvorum.Raft;
 /// </summary>
 /// <remarks>
 /// <para>
-/// Entries lie in blocks of a power of two, aligned by index. A place in a block is written once: messages and the
-/// log writer hold slices of blocks without copying, so cutting a tail replaces the block instead of overwriting it.
+/// Entries are stored in blocks whose size is a power of two, aligned by index. Each slot is written once, because
+/// messages and the log writer hold slices of blocks. Truncating the tail therefore replaces the block with a copy.
 /// </para>
 /// <para>
-/// Terms are kept as runs (first index, term), for the whole log: a run per term is a few bytes, and with it the term
-/// of any index and the place to back up to after a conflict (paper §5.3) are known without reading the disk.
+/// The terms of the entire log are run-length encoded as (first index, term). That costs a few bytes per term, and lets
+/// term lookups and conflict resolution (paper §5.3) work without reading the disk.
 /// </para>
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>What an entry keeps alive beside its payload: its place in a block, its share of a frame.</summary>
+    /// <summary>
+    /// The estimated memory of an entry besides its payload: its slot in a block and its share of a frame.
+    /// </summary>
     public const int EntryOverheadBytes = 96;
 
-    /// <summary>Above this, forgotten entries are worth the copy of a block that releases them.</summary>
+    /// <summary>
+    /// Once the first block retains more bytes of evicted entries than this, it is copied to release them.
+    /// </summary>
     private const int StaleBytesMax = 512 * 1024;
 
     private readonly List<LogEntry[]> _blocks = [];
@@ -75,9 +79,7 @@ internal sealed class RaftLog
     /// The last entry with an index of at most <paramref name="index"/> and a term of at most <paramref name="term"/>.
     /// </summary>
     /// <returns><see cref="Start"/> when there is none in the log.</returns>
-    /// <remarks>
-    /// Both sides of the fast back-up of paper §5.3 (end) ask this: it skips a whole conflicting term at a time.
-    /// </remarks>
+    /// <remarks>Leader and follower both use this to skip a conflicting term in one step (paper §5.3, end).</remarks>
     public EntryId LastAtMost(LogIndex index, Term term)
     {
         index = LogIndex.Min(index, Last.Index);
@@ -127,8 +129,11 @@ internal sealed class RaftLog
         Last = entry.Id;
     }
 
-    /// <summary>Replaces the entries in memory after a scan, whose payloads do not last. Before any slice.</summary>
-    /// <param name="entries">All after <see cref="Start"/>.</param>
+    /// <summary>
+    /// Reloads the cached entries after a scan, whose payload buffers are temporary. Must be called before any slice is
+    /// taken.
+    /// </summary>
+    /// <param name="entries">All entries after <see cref="Start"/>.</param>
     public void Reload(IReadOnlyList<LogEntry> entries)
     {
         for (var index = MemoryFirst; index <= Last.Index; index = index.Next)
@@ -164,9 +169,9 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>Entries from <paramref name="from"/> on: at least one, then while both limits hold.</summary>
-    /// <param name="from">In memory.</param>
-    /// <param name="bytes">Their payload bytes.</param>
+    /// <summary>Returns as many entries from <paramref name="from"/> on as fit both limits, but at least one.</summary>
+    /// <param name="from">The first index, whose entry must be in memory.</param>
+    /// <param name="bytes">The total payload size of the returned entries.</param>
     public ReadOnlyMemory<LogEntry> Slice(LogIndex from, int entriesMax, int bytesMax, out int bytes)
     {
         var available = Last.Index.Next.CountSince(from);
@@ -196,9 +201,9 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Forgets cached entries, oldest first, while more than <paramref name="bytesMax"/> are in memory.
+    /// Evicts cached entries, oldest first, while more than <paramref name="bytesMax"/> bytes are in memory.
     /// </summary>
-    /// <param name="upTo">The last index that may be forgotten; it is durable.</param>
+    /// <param name="upTo">The last index that may be evicted. It must be durable.</param>
     public void Trim(LogIndex upTo, long bytesMax)
     {
         while (MemoryBytes > bytesMax && MemoryFirst <= upTo)
@@ -222,7 +227,7 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>Cuts the log's prefix up to <paramref name="index"/>, which a durable snapshot covers.</summary>
+    /// <summary>Discards the log's prefix up to <paramref name="index"/>, which a durable snapshot covers.</summary>
     public void Compact(LogIndex index)
     {
         Start = new EntryId(TermOf(index), index);
@@ -288,7 +293,7 @@ internal sealed class RaftLog
         var high = _runs.Count - 1;
         if (_runs[high].First <= index)
         {
-            return high; // Nearly always: the newest term.
+            return high; // Fast path: nearly all lookups are in the newest term.
         }
 
         while (low < high)

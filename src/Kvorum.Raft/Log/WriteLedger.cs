@@ -1,12 +1,12 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Which prefix of the log is durable. Remembers for each write that is under way where the log ended then, because
-/// <see cref="Persisted"/> names only the write.
+/// Tracks which prefix of the log is durable. It records the last log index of each pending write, because
+/// <see cref="Persisted"/> carries only the write's id.
 /// </summary>
 /// <remarks>
-/// Writes become durable in order. A later write may replace the tail of an earlier one: the earlier one then vouches
-/// only for what it still has in common with the log, so every remembered end at or after the cut moves before it.
+/// Writes become durable in order. A later write may replace the tail of an earlier one, so a truncation lowers every
+/// recorded index to the last entry that remains.
 /// </remarks>
 internal sealed class WriteLedger(LogIndex durable)
 {
@@ -29,7 +29,7 @@ internal sealed class WriteLedger(LogIndex durable)
         _count++;
     }
 
-    /// <summary>The log now ends before <paramref name="from"/>.</summary>
+    /// <summary>Records that the entries from <paramref name="from"/> on were removed from the log.</summary>
     public void Truncate(LogIndex from)
     {
         var last = from.Previous;

@@ -1,17 +1,17 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// What the membership keeps of one node beside its vote; names and addresses are opaque to consensus.
+/// The attributes of one member, apart from its role as voter or learner. Names and addresses are opaque to consensus.
 /// </summary>
 /// <param name="Node">Its id; never 0, never used again after a removal.</param>
 /// <param name="Incarnation">
-/// The data directory whose votes and acknowledgements count: fixed when the node is promoted. 0 for a voter of the
-/// initial cluster: there the incarnation that was met first counts (<see cref="Standing"/>).
+/// The id of the data directory whose votes and acknowledgements count, recorded when the node is promoted. It is 0 for
+/// a voter of the initial cluster, for which peers trust the first incarnation that they see (<see cref="Standing"/>).
 /// </param>
-/// <param name="JoinsByItself">A learner that the leader promotes once it has kept up.</param>
-/// <param name="Replaces">The voter that goes when this learner is promoted; null for none.</param>
-/// <param name="Name">For people; unique in the cluster.</param>
-/// <param name="PeerUrl">Where peers reach it; empty when only the transport's settings know.</param>
+/// <param name="JoinsByItself">Whether the leader promotes this learner automatically once it has caught up.</param>
+/// <param name="Replaces">The voter that is removed when this learner is promoted; null for none.</param>
+/// <param name="Name">A human-readable name, unique in the cluster.</param>
+/// <param name="PeerUrl">The address for peers; empty if it is configured only in the transport.</param>
 /// <param name="ClientUrls">Where clients reach it.</param>
 public sealed record MemberRecord(
     NodeId Node, ulong Incarnation, bool JoinsByItself, NodeId? Replaces, string Name, string PeerUrl,

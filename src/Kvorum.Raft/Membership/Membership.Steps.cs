@@ -1,33 +1,39 @@
 namespace Kvorum.Raft;
 
-/// <summary>From one membership to the next. Each step keeps what it does not name.</summary>
+/// <summary>The transitions from one membership to the next. Each returns a modified copy.</summary>
 public sealed partial class Membership
 {
-    /// <summary>A new node learns.</summary>
+    /// <summary>Adds a new node as a learner.</summary>
     internal Membership WithLearner(MemberRecord record) =>
         new(_voters, _outgoing, [.. _learners, record.Node], _learnersNext, [.. _members, record], _removed);
 
-    /// <summary>The same nodes; one record is another one.</summary>
+    /// <summary>Replaces one member's record.</summary>
     internal Membership WithRecord(MemberRecord record) => new(
         _voters, _outgoing, _learners, _learnersNext,
         _members.Select(member => member.Node == record.Node ? record : member), _removed);
 
-    /// <summary>A learner goes at once: it counted for nothing.</summary>
+    /// <summary>Removes a learner. This needs no joint consensus, because learners are in no quorum.</summary>
     internal Membership WithoutLearner(NodeId node) =>
         new(_voters, _outgoing, _learners.Where(other => other != node), _learnersNext, _members, RemovedWith([node]));
 
-    /// <summary>Joint: a voter goes. Learners that should have taken its place just join.</summary>
+    /// <summary>
+    /// Returns the joint membership that removes a voter. A learner that was to replace it now replaces no voter.
+    /// </summary>
     internal Membership WithoutVoter(NodeId node) => new(
         _voters.Where(other => other != node), _voters, _learners, [],
         _members.Select(member => member.Replaces == node ? member with { Replaces = null } : member), _removed);
 
-    /// <summary>Joint: a voter that lost its memory learns, and joins again by itself.</summary>
+    /// <summary>
+    /// Returns the joint membership that demotes a voter which lost data, and marks it for automatic promotion.
+    /// </summary>
     internal Membership WithDemoted(NodeId node) => new(
         _voters.Where(other => other != node), _voters, _learners, [node],
         _members.Select(member => member.Node == node ? member with { JoinsByItself = true } : member), _removed);
 
-    /// <summary>Joint: a learner votes, and whom it replaces does so no more.</summary>
-    /// <param name="incarnation">The directory whose votes will count; 0 where there are none.</param>
+    /// <summary>
+    /// Returns the joint membership that promotes a learner and removes the voter that it replaces, if any.
+    /// </summary>
+    /// <param name="incarnation">The learner's incarnation whose votes will count; 0 if unknown.</param>
     internal Membership WithPromoted(NodeId node, ulong incarnation)
     {
         var replaced = Find(node)?.Replaces;
@@ -42,7 +48,7 @@ public sealed partial class Membership
             _removed);
     }
 
-    /// <summary>The change is decided: only the new voters are left (thesis §4.3).</summary>
+    /// <summary>Ends joint consensus, leaving only the new voters (thesis §4.3).</summary>
     internal Membership LeaveJoint()
     {
         NodeId[] learners = [.. _learners, .. _learnersNext];

@@ -1,8 +1,8 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Who votes and who only learns. While voters change there are two sets of them, and every decision needs a majority
-/// of both (joint consensus, thesis §4.3). Never changed after it was made; each list is sorted by id.
+/// The cluster configuration: its voters and learners. While the voters change there are two sets of them, and every
+/// decision needs a majority of both (joint consensus, thesis §4.3). It is immutable, and members are sorted by id.
 /// </summary>
 public sealed partial class Membership : IEquatable<Membership>
 {
@@ -19,7 +19,7 @@ public sealed partial class Membership : IEquatable<Membership>
     private readonly MemberRecord[] _members;
     private readonly NodeId[] _removed;
 
-    /// <summary>Voters and learners of which nothing but the id is known.</summary>
+    /// <summary>Creates a membership from ids alone, without names or addresses.</summary>
     public Membership(IEnumerable<NodeId> voters, IEnumerable<NodeId> learners)
         : this(voters, [], learners, [], [], [])
     {
@@ -39,23 +39,26 @@ public sealed partial class Membership : IEquatable<Membership>
         Invariant.Holds(problem is null, problem ?? "");
     }
 
-    /// <summary>Nobody: what a node knows that joins an existing cluster.</summary>
+    /// <summary>The membership without members, with which a node starts when it joins an existing cluster.</summary>
     public static Membership Empty { get; } = new([], []);
 
-    /// <summary>The voters; in a joint membership those that will vote when it is left.</summary>
+    /// <summary>The voters. In a joint membership, these are the voters after the change.</summary>
     public ReadOnlySpan<NodeId> Voters => _voters;
 
-    /// <summary>Joint: the voters before the change, whose majority is needed as well; else empty.</summary>
+    /// <summary>
+    /// In a joint membership, the voters before the change, whose majority is also needed. Otherwise empty.
+    /// </summary>
     public ReadOnlySpan<NodeId> OutgoingVoters => _outgoing;
 
     public ReadOnlySpan<NodeId> Learners => _learners;
 
     /// <summary>
-    /// Joint: outgoing voters that learn when it is left. They lost their memory and count for nothing already now.
+    /// In a joint membership, the outgoing voters that become learners afterwards. They have lost data, so their votes
+    /// and acknowledgements are already ignored.
     /// </summary>
     public ReadOnlySpan<NodeId> LearnersNext => _learnersNext;
 
-    /// <summary>Everybody above, each once, by id.</summary>
+    /// <summary>All voters and learners, each listed once, sorted by id.</summary>
     public IReadOnlyList<MemberRecord> Members => _members;
 
     /// <summary>Ids that must not be used again, in the order of their removal.</summary>
@@ -64,7 +67,7 @@ public sealed partial class Membership : IEquatable<Membership>
     /// <summary>Voters are changing: decisions need a majority of both sets.</summary>
     public bool IsJoint => _outgoing.Length > 0;
 
-    /// <summary>The initial cluster: everybody votes.</summary>
+    /// <summary>Creates the membership of a new cluster, in which every member is a voter.</summary>
     public static Membership Initial(IEnumerable<MemberRecord> voters)
     {
         MemberRecord[] records = [.. voters];
@@ -80,7 +83,7 @@ public sealed partial class Membership : IEquatable<Membership>
 
     public bool WasRemoved(NodeId node) => Array.IndexOf(_removed, node) >= 0;
 
-    /// <summary>What is known of a member; null for others.</summary>
+    /// <summary>Returns the node's record, or null if it is not a member.</summary>
     public MemberRecord? Find(NodeId node)
     {
         foreach (var member in _members)
@@ -119,7 +122,10 @@ public sealed partial class Membership : IEquatable<Membership>
 
     internal bool IsLearnerNext(NodeId node) => IsIn(_learnersNext, node);
 
-    /// <summary>Null when these lists make a membership, else why not: what a file or a peer sends is asked.</summary>
+    /// <summary>
+    /// Returns why the lists are not a valid membership, or null if they are. Also validates input from files and
+    /// peers.
+    /// </summary>
     internal static string? ProblemOf(
         NodeId[] voters, NodeId[] outgoing, NodeId[] learners, NodeId[] learnersNext, NodeId[] removed)
     {
@@ -159,7 +165,7 @@ public sealed partial class Membership : IEquatable<Membership>
 
     private string? Problem() => ProblemOf(_voters, _outgoing, _learners, _learnersNext, _removed);
 
-    /// <summary>Two sorted lists as one, each id once.</summary>
+    /// <summary>Returns the sorted union of two sorted lists.</summary>
     internal static NodeId[] Merged(NodeId[] left, NodeId[] right)
     {
         if (right.Length == 0)
@@ -181,7 +187,7 @@ public sealed partial class Membership : IEquatable<Membership>
         return [.. all];
     }
 
-    // A group has few nodes: looking at each is cheaper than halving.
+    // A group has few nodes, so a linear search is faster than a binary search.
     private static bool IsIn(NodeId[] nodes, NodeId wanted)
     {
         foreach (var node in nodes)
@@ -235,7 +241,7 @@ public sealed partial class Membership : IEquatable<Membership>
         var members = new MemberRecord[all.Length];
         for (var i = 0; i < all.Length; i++)
         {
-            // What a log or a peer sent stands in this order already.
+            // Fast path: records decoded from the log or from a peer are already in this order.
             members[i] = i < known.Length && known[i].Node == all[i] ? known[i]
                 : Array.Find(known, record => record.Node == all[i]) ?? MemberRecord.Of(all[i]);
         }

@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>What may be changed about the membership. Stable numbers: they are on the wire.</summary>
+/// <summary>The kinds of membership change. The values are part of the wire format.</summary>
 public enum MembershipChangeKind : byte
 {
     /// <summary>A new node joins as a learner.</summary>
@@ -9,32 +9,32 @@ public enum MembershipChangeKind : byte
     /// <summary>A learner becomes a voter.</summary>
     Promote = 2,
 
-    /// <summary>A node leaves for good.</summary>
+    /// <summary>A node is removed permanently.</summary>
     Remove = 3,
 
-    /// <summary>
-    /// A node takes a voter's place when it is promoted: a new one, which joins as a learner, or one that is there.
-    /// </summary>
+    /// <summary>A new or existing learner replaces a voter when it is promoted.</summary>
     Replace = 4,
 
     /// <summary>A member's name or addresses change.</summary>
     Update = 5,
 }
 
-/// <summary>A wish to change the membership.</summary>
-/// <param name="Node">Whom it concerns.</param>
+/// <summary>A request to change the membership.</summary>
+/// <param name="Node">The node to add, promote, remove, replace or update.</param>
 /// <param name="New">Add, Replace, Update: the member with its addresses; else null.</param>
-/// <param name="StaysLearner">Add: it is not promoted by itself.</param>
+/// <param name="StaysLearner">For an addition, whether to disable the new learner's automatic promotion.</param>
 public sealed record MembershipChange(
     MembershipChangeKind Kind, NodeId Node, MemberRecord? New, bool StaysLearner = false)
 {
-    /// <summary>A learner so many entries behind the leader may be promoted by hand.</summary>
+    /// <summary>The most entries by which a learner may lag behind the leader and still be promoted manually.</summary>
     public const ulong SyncLagMax = 1024;
 
-    /// <summary>What the change comes to, or why it is refused: the leader and a dry run ask the same.</summary>
+    /// <summary>
+    /// Computes the resulting membership, or the reason to refuse the change. Real changes and dry runs both use it.
+    /// </summary>
     /// <param name="now">The membership in force.</param>
     /// <param name="peers">
-    /// How the leader sees its peers; empty where that is not known, then only the membership is judged.
+    /// The leader's view of its peers. If it is empty, the peers' health and lag are not checked.
     /// </param>
     /// <param name="leader">The leader itself.</param>
     /// <param name="last">The leader's last log index.</param>
@@ -110,7 +110,7 @@ public sealed record MembershipChange(
         return new MembershipPlan(null, false, next, next.WithPromoted(New.Node, 0).LeaveJoint());
     }
 
-    /// <summary>A learner that is there already takes a voter's place; of its record only the goal changes.</summary>
+    /// <summary>Plans the replacement of a voter by an existing learner, which keeps its name and addresses.</summary>
     private MembershipPlan PlanNewGoal(Membership now, MemberRecord learner, MemberRecord wanted)
     {
         if (learner.Replaces is { } other)
@@ -211,7 +211,7 @@ public sealed record MembershipChange(
         return new MembershipPlan(null, false, next, next);
     }
 
-    /// <summary>What speaks against a node that would be a member; null for nothing.</summary>
+    /// <summary>Returns why the record cannot be added or updated, or null if it is valid.</summary>
     private static string? ProblemOf(MemberRecord member, Membership now, NodeId? self)
     {
         if (member.Node.Value == 0)
@@ -256,11 +256,11 @@ public sealed record MembershipChange(
         return null;
     }
 
-    /// <summary>Refuses what would leave the voters without a majority that answers now.</summary>
+    /// <summary>Refuses a change unless a majority of the resulting voters is currently responding.</summary>
     private static MembershipPlan Guard(
         MembershipPlan plan, Membership now, IReadOnlyList<PeerStatus> peers, NodeId leader)
     {
-        var next = plan.Next!; // A plan that is not refused has one.
+        var next = plan.Next!; // A plan that is not refused always has a next membership.
         if (!next.IsJoint)
         {
             return plan;
@@ -285,13 +285,11 @@ public sealed record MembershipChange(
         now.Find(node) is { Name.Length: > 0 } member ? $"{member.Name} ({node})" : node.ToString();
 }
 
-/// <summary>What a change of the membership comes to.</summary>
-/// <param name="Refusal">Null when allowed, else why not, for a person.</param>
-/// <param name="IsBusy">Refused only for the moment: the same wish may be granted a little later.</param>
+/// <summary>The result of planning a membership change.</summary>
+/// <param name="Refusal">A human-readable reason to refuse the change, or null if it is allowed.</param>
+/// <param name="IsBusy">Whether the refusal is temporary, so that a later retry may succeed.</param>
 /// <param name="Next">The membership of the first entry: joint when voters change; null when refused.</param>
-/// <param name="After">
-/// The membership when all is done, a promotion that follows by itself included; null when refused.
-/// </param>
+/// <param name="After">The final membership, including any automatic promotion; null if the change is refused.</param>
 public sealed record MembershipPlan(string? Refusal, bool IsBusy, Membership? Next, Membership? After)
 {
     internal static MembershipPlan Refused(string why) => new(why, false, null, null);

@@ -1,8 +1,8 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// The committed membership and those of the log's tail behind it. In force is the newest of the log, committed or not
-/// (thesis §4.1); when the tail is cut, the one before is in force again.
+/// Holds the committed membership and the uncommitted ones after it. The newest is in effect, committed or not (thesis
+/// §4.1). If its entry is truncated, the previous one takes effect again.
 /// </summary>
 internal sealed class MembershipHistory
 {
@@ -10,17 +10,17 @@ internal sealed class MembershipHistory
 
     public MembershipHistory(LogIndex index, Membership membership) => _known.Add((index, membership));
 
-    /// <summary>The newest one that is known to be committed.</summary>
+    /// <summary>The newest membership that is known to be committed.</summary>
     public Membership Committed => _known[0].Membership;
 
     public LogIndex CommittedIndex => _known[0].Index;
 
     public Membership InForce => _known[^1].Membership;
 
-    /// <summary>Where the newest one of the log stands.</summary>
+    /// <summary>The log index of the newest membership.</summary>
     public LogIndex LastIndex => _known[^1].Index;
 
-    /// <summary>What the newest membership that has the node says of it; null when none has.</summary>
+    /// <summary>Returns the node's record from the newest membership that contains it, or null if none does.</summary>
     public MemberRecord? Find(NodeId node)
     {
         for (var i = _known.Count - 1; i >= 0; i--)
@@ -34,12 +34,12 @@ internal sealed class MembershipHistory
         return null;
     }
 
-    /// <summary>The newest one is not known to be committed.</summary>
+    /// <summary>Whether the newest membership is not yet known to be committed.</summary>
     public bool IsChanging => _known.Count > 1;
 
     /// <summary>
-    /// A voter of one that is in force or may be again. After a restart little is known to be committed, so that the
-    /// oldest one here may be from before the node's promotion.
+    /// Whether the node is a voter in any membership that is in effect or could be again. All are checked because after
+    /// a restart the known commit index is low, so the oldest may predate the node's promotion.
     /// </summary>
     public bool IsVoterInAny(NodeId node) => _known.Exists(known => known.Membership.IsVoter(node));
 
@@ -49,7 +49,7 @@ internal sealed class MembershipHistory
         _known.Add((index, membership));
     }
 
-    /// <summary>The log now ends before <paramref name="from"/>.</summary>
+    /// <summary>Drops the uncommitted memberships at or after <paramref name="from"/>.</summary>
     public void Truncate(LogIndex from)
     {
         while (_known.Count > 1 && _known[^1].Index >= from)
@@ -58,7 +58,7 @@ internal sealed class MembershipHistory
         }
     }
 
-    /// <summary>Everything up to <paramref name="commit"/> is committed: is that news of a membership?</summary>
+    /// <summary>Advances the commit index and returns whether that committed a newer membership.</summary>
     public bool Commit(LogIndex commit)
     {
         var count = 0;
@@ -71,7 +71,9 @@ internal sealed class MembershipHistory
         return count > 0;
     }
 
-    /// <summary>A snapshot says what was in force at its end; what the log has behind it stays.</summary>
+    /// <summary>
+    /// Makes a snapshot's membership the committed one. Later ones are kept unless the log was replaced.
+    /// </summary>
     public void Install(LogIndex index, Membership membership, bool isLogReplaced)
     {
         if (isLogReplaced)

@@ -1,19 +1,19 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Puts a broken log together again with what peers have (protocol-aware recovery, Alagappan and others, FAST 2018):
-/// exactly as it was, so that its node forgot nothing. Pure: ticks and messages in, messages out.
+/// Repairs a corrupt log with entries from peers (protocol-aware recovery, Alagappan et al., FAST 2018). It restores
+/// the log exactly, so the node keeps its vote. It does no I/O: it takes ticks and messages, and returns messages.
 /// </summary>
 /// <remarks>
 /// <para>
-/// Where the log's end begins stands an entry (f, t) that is whole. Whoever has (f, t) in a log has all before it as
-/// this log had it (Log Matching, paper §5.3), committed or not, and whatever that peer lost elsewhere. So an answer is
-/// true by itself: it says that the sender has (f, t), and brings what comes before. What it brings joins the end, and
-/// the end's first entry is the next question, until the log's beginning, or what a snapshot covers, is reached.
+/// Let (f, t) be the first entry of the intact tail. Any log that contains (f, t) has the same preceding entries as
+/// this log had, committed or not (Log Matching, paper §5.3). So a single reply from any peer that has (f, t) can be
+/// trusted. Its entries are prepended to the tail, and this repeats until the tail reaches the snapshot or the start of
+/// the log.
 /// </para>
 /// <para>
-/// What was read in front of the damage may have been replaced by what is lost. It is taken only where it ends in an
-/// entry that a peer has named as the one before (f, t).
+/// An intact range before the corruption may have been overwritten by the lost records. It is used only if it contains
+/// the entry that is known to precede the tail.
 /// </para>
 /// </remarks>
 public sealed class LogMender
@@ -41,7 +41,7 @@ public sealed class LogMender
     private NodeId _leader;
     private bool _isRemoved;
 
-    /// <param name="covered">The last index of the newest whole snapshot: nothing at or before it is needed.</param>
+    /// <param name="covered">The last index of the newest intact snapshot. No entry at or before it is needed.</param>
     public LogMender(MendingOptions options, BrokenLog log, LogIndex covered)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -54,27 +54,27 @@ public sealed class LogMender
         Join();
     }
 
-    /// <summary>Whom to ask; never this node. May change at any time.</summary>
+    /// <summary>The peers to request entries from, excluding this node. The list may change at any time.</summary>
     public IReadOnlyList<NodeId> Peers
     {
         get => _peers;
         set => _peers = [.. value];
     }
 
-    /// <summary>The whole log, once nothing is missing any more.</summary>
+    /// <summary>The repaired log, or null while entries are missing.</summary>
     public MendedLog? Mended { get; private set; }
 
     /// <summary>
-    /// A leader has a majority without this node and not what is missing, and nobody else brings it: it will come with
-    /// the leader's log, to a node that gave up its vote.
+    /// Whether to abandon the repair: this node was removed, or the repair is stuck while a leader has a majority
+    /// without this node. The node must then give up its vote, and receives the leader's log by normal replication.
     /// </summary>
     public bool IsHopeless => Mended is null
         && (_isRemoved || (IsLeaderHeard && _now - StuckSince >= GiveUpTicks && (HasLeaderRefused || IsTooLarge)));
 
-    /// <summary>Who was asked last; null when there is nobody to ask.</summary>
+    /// <summary>The peer that received the last request; null if there is none.</summary>
     public NodeId? Asked => _peers.Length == 0 || _askedAt < 0 ? null : _peers[_asked % _peers.Length];
 
-    /// <summary>The highest entry that is missing, or whose place is in doubt.</summary>
+    /// <summary>The highest index that is missing or unverified.</summary>
     public LogIndex MissingLast => First.Index.Previous;
 
     /// <summary>The lowest entry that is missing as far as is known.</summary>
@@ -84,15 +84,22 @@ public sealed class LogMender
 
     private bool IsLeaderHeard => _now - _leaderHeardAt <= _options.LeaderSilenceTicksMax;
 
-    /// <summary>Without a leader the cluster may need this vote, so the repair goes on whatever it takes.</summary>
+    /// <summary>
+    /// Whether the fetch limit is exceeded. It applies only under a leader, since the cluster may otherwise need this
+    /// node's vote.
+    /// </summary>
     private bool IsTooLarge => _fetchedBytes > _options.FetchedBytesMax && IsLeaderHeard;
 
     private long StuckSince => Math.Max(_leaderSince, _movedAt);
 
-    /// <summary>A leader that cannot be asked, because this node does not know it yet, says nothing.</summary>
+    /// <summary>
+    /// Whether the leader has refused since the last progress, or cannot be asked because it is not a known peer.
+    /// </summary>
     private bool HasLeaderRefused => _leaderRefusedAt >= StuckSince || !_peers.Contains(_leader);
 
-    /// <summary>Time enough to ask everybody twice.</summary>
+    /// <summary>
+    /// The timeout for abandoning the repair, extended if necessary so that every peer can be asked twice.
+    /// </summary>
     private long GiveUpTicks => Math.Max(_options.GiveUpTicks, 2L * (_peers.Length + 1) * RetryTicks);
 
     private int RetryTicks => Math.Max(_options.RetryTicks, _backOffTicks);
@@ -117,8 +124,8 @@ public sealed class LogMender
         }
     }
 
-    /// <summary>One tick passed.</summary>
-    /// <returns>A question to the next peer, when the last one was not answered; else null.</returns>
+    /// <summary>Advances time by one tick.</summary>
+    /// <returns>A request to the next peer if the retry interval has passed; otherwise null.</returns>
     public Message? OnTick()
     {
         _now++;
@@ -136,7 +143,7 @@ public sealed class LogMender
         return AskNext();
     }
 
-    /// <returns>An answer or the next question; null when there is nothing to say.</returns>
+    /// <returns>A reply or the next request to send; null if there is none.</returns>
     public Message? OnMessage(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -155,7 +162,7 @@ public sealed class LogMender
                 OnLeader(message);
                 return null;
             default:
-                return null; // It neither votes nor acknowledges.
+                return null; // A node under repair neither votes nor acknowledges entries.
         }
     }
 
@@ -200,19 +207,19 @@ public sealed class LogMender
 
         if (reply.Before != First.Id || reply.From != Asked)
         {
-            return null; // Late: the end has grown since, or another peer was asked.
+            return null; // The reply is stale: the tail has grown since, or another peer was asked.
         }
 
         if (reply.Result is not MendResult.Found || (reply.Entries.IsEmpty && _end.Previous is not null))
         {
-            // Everybody once, then again after a while.
+            // Try each peer once, then wait for the retry interval.
             _leaderRefusedAt = reply.From == _leader ? _now : _leaderRefusedAt;
             return ++_refusals < _peers.Length ? AskNext() : null;
         }
 
         if (!TryTake(reply))
         {
-            return null; // A copy of an earlier answer, or nonsense.
+            return null; // The reply is a duplicate or invalid.
         }
 
         _refusals = 0;
@@ -220,7 +227,7 @@ public sealed class LogMender
         return Mended is null ? Ask(reply.From) : null;
     }
 
-    /// <summary>Whether the answer is one to the last question.</summary>
+    /// <summary>Accepts the reply's entries if they fit the last request, and returns whether they did.</summary>
     private bool TryTake(MendReply reply)
     {
         var entries = reply.Entries.Span;
@@ -234,7 +241,7 @@ public sealed class LogMender
 
         if (_pending.Count == 0 || _pending[^1].Id != reply.Previous)
         {
-            // Another peer has less in front than the one before: what follows it is asked for anew.
+            // The reply does not continue the pending entries (this peer's log may start later), so start over from it.
             _pending.Clear();
             _beforePending = reply.Previous;
         }
@@ -255,7 +262,9 @@ public sealed class LogMender
         return true;
     }
 
-    /// <summary>Puts what is known to come before in front of the end, as far as that is proven.</summary>
+    /// <summary>
+    /// Prepends the local ranges that provably precede the tail, and completes the repair if nothing is missing.
+    /// </summary>
     private void Join()
     {
         while (_end.Previous is { } previous && TakeRunWith(previous) is { } run)
@@ -266,7 +275,8 @@ public sealed class LogMender
 
         if (_end.Previous is { } start)
         {
-            // What reaches further and has not the entry before was replaced by what is lost.
+            // A range that reaches this index without containing the tail's predecessor was overwritten by the lost
+            // records.
             _earlier.RemoveAll(run => LastOf(run).Index >= start.Index);
             if (start.Index <= _covered)
             {
@@ -280,8 +290,11 @@ public sealed class LogMender
         }
     }
 
-    /// <summary>Before it takes the damaged one's place: what is no log must not become one.</summary>
-    /// <param name="start">Perhaps of a snapshot that was durable before the term it is of.</param>
+    /// <summary>Validates the repaired log's indexes and terms before it replaces the corrupt log.</summary>
+    /// <param name="start">
+    /// The entry before the first. Its term may exceed the stored term, if a snapshot became durable before the term
+    /// did.
+    /// </param>
     private MendedLog Checked(EntryId start, IReadOnlyList<LogEntry> entries)
     {
         var hardState = _hardState.In(start.Term);
@@ -310,7 +323,9 @@ public sealed class LogMender
         return run;
     }
 
-    /// <summary>What a peer lacks may be whole here, although something else is missing.</summary>
+    /// <summary>
+    /// Serves a peer's repair request from the intact ranges, which may hold the entries that the peer lacks.
+    /// </summary>
     private MendReply Answer(MendRequest request)
     {
         MendReply? best = null;
@@ -331,7 +346,7 @@ public sealed class LogMender
 
     private MendReply Answer(MendRequest request, LogRun run)
     {
-        var start = run.Previous!.Value; // Runs without one are given one first.
+        var start = run.Previous!.Value; // WithPrevious has given every range a predecessor.
         var first = LogIndex.Min(LogIndex.Max(request.First, start.Index.Next), request.Before.Index);
         var skipped = (int)first.Previous.CountSince(start.Index);
         var previous = skipped == 0 ? start : run.Entries[skipped - 1].Id;
@@ -355,7 +370,10 @@ public sealed class LogMender
         MendRequest request, MendResult result, EntryId previous, ReadOnlyMemory<LogEntry> entries) =>
         new(_options.Group, _options.Node, request.From, _hardState.Term, result, request.Before, previous, entries);
 
-    /// <summary>A run whose first entry serves as the one before, where that is not known.</summary>
+    /// <summary>
+    /// Returns the range with a known predecessor, using its first entry as that if necessary; null if no entry would
+    /// remain.
+    /// </summary>
     private static LogRun? WithPrevious(LogRun run) => run switch
     {
         { Previous: not null } => run,

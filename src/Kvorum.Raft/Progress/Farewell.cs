@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>A node that is being told of its removal.</summary>
+/// <summary>A removed node that the leader is still notifying of its removal.</summary>
 internal sealed class Farewell(MemberRecord record, LogIndex index, Membership membership)
 {
     public MemberRecord Record { get; } = record;

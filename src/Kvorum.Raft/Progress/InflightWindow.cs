@@ -1,11 +1,13 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// The unanswered <see cref="AppendEntries"/> to one peer: a ring that limits how far a leader runs ahead.
+/// A ring buffer of the unacknowledged <see cref="AppendEntries"/> to one peer, which limits how far the leader sends
+/// ahead.
 /// </summary>
 /// <remarks>
-/// Heartbeats measure the link, because every release answers each at once and in order. Acknowledgements cannot: they
-/// also wait for the disk, and a slow disk needs a larger window, not a smaller one.
+/// The link's delay is measured with heartbeats, because peers of every version reply to them immediately and in order.
+/// Acknowledgements are unsuitable: they also wait for the disk, and a slow disk needs a larger window, not a smaller
+/// one.
 /// </remarks>
 internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbeatTicks = 10)
 {
@@ -22,12 +24,14 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
 
     public int OldestBytes => Count > 0 ? _ring[_head].Bytes : 0;
 
-    /// <summary>What may still leave before the window is full; negative after a message that overfilled it.</summary>
+    /// <summary>
+    /// The bytes that may still be sent before the window is full; negative if the last message overfilled it.
+    /// </summary>
     public long RoomBytes => _link.Bytes - Bytes;
 
     public bool IsFull => Count == _ring.Length || RoomBytes <= 0;
 
-    /// <summary>A message that ends at <paramref name="last"/> left.</summary>
+    /// <summary>Records a sent message whose last entry is <paramref name="last"/>.</summary>
     public void Add(LogIndex last, int bytes, ulong now = 0)
     {
         Invariant.Holds(!IsFull, "A full window sends nothing.");
@@ -36,14 +40,14 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
         Bytes += bytes;
     }
 
-    /// <summary>Everything up to <paramref name="match"/> is acknowledged.</summary>
+    /// <summary>Releases the messages that are acknowledged up to <paramref name="match"/>.</summary>
     public void FreeTo(LogIndex match)
     {
         while (Count > 0 && _ring[_head].Last <= match)
         {
             while (_heartbeats.TryPeek(out var heartbeat) && heartbeat.At < _ring[_head].At)
             {
-                _heartbeats.Dequeue(); // It was lost, or its response would have come first.
+                _heartbeats.Dequeue(); // This heartbeat was lost, or its reply would have arrived first.
             }
 
             Bytes -= _ring[_head].Bytes;

@@ -1,9 +1,9 @@
 namespace Kvorum.Raft;
 
-/// <summary>All that only a leader has; made at its election, dropped when its term is over.</summary>
+/// <summary>The leader's volatile state, created when it is elected and discarded when it steps down.</summary>
 internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
 {
-    /// <summary>By id, in the order of the replica's peers.</summary>
+    /// <summary>The replication progress of each peer, sorted by id like the replica's peers.</summary>
     public PeerProgress[] Peers { get; set; } = peers;
 
     /// <summary>
@@ -19,20 +19,26 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
 
     public int TicksSinceHeartbeat { get; set; }
 
-    /// <summary>An acknowledgement or a sync came in: the commit index may move.</summary>
+    /// <summary>
+    /// Whether the commit index must be recomputed, for example after an acknowledgement or a local sync.
+    /// </summary>
     public bool MayCommit { get; set; }
 
-    /// <summary>To whom leadership is being handed; null for nobody.</summary>
+    /// <summary>The target of the leadership transfer in progress; null if there is none.</summary>
     public NodeId? Transferee { get; set; }
 
-    /// <summary>The transfer names no target, so another voter may take the place of a silent one.</summary>
+    /// <summary>
+    /// Whether the transfer was requested without a target, so that an unresponsive transferee may be replaced.
+    /// </summary>
     public bool IsTransferToAnybody { get; set; }
 
     public ulong TransferBegunAt { get; set; }
 
     public bool IsTimeoutNowSent { get; set; }
 
-    /// <summary>It is no member any more and hands over; when that fails it just steps down.</summary>
+    /// <summary>
+    /// Whether the leader was removed and has started a transfer. If the transfer fails, it steps down anyway.
+    /// </summary>
     public bool IsResigning { get; set; }
 
     /// <summary>Reads that came since the last round began.</summary>
@@ -67,7 +73,7 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
 }
 
 /// <summary>A read that waits for leadership to be confirmed.</summary>
-/// <param name="Follower">Who asked; null for this node's own clients.</param>
+/// <param name="Follower">The follower that requested the read; null for this node's own clients.</param>
 internal readonly record struct WaitingRead(NodeId? Follower, ulong RequestId);
 
 /// <summary>One confirmation of leadership for many reads (thesis §6.4).</summary>

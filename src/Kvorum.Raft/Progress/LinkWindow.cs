@@ -1,24 +1,30 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// How many bytes may be on their way to a peer without delaying what follows them by more than a heartbeat interval.
-/// A link is one ordered stream, so heartbeats, reads and renewals wait behind every byte that was sent before them,
-/// in our queue, in the socket and in the network. Like TCP Vegas, it follows the delay and not loss.
+/// A congestion window: the bytes that may be in flight to a peer without delaying later messages by more than a
+/// heartbeat interval. A link is one ordered stream, so heartbeats, reads and renewals wait behind all earlier bytes in
+/// the send queue, the socket and the network. Like TCP Vegas, the window adapts to delay rather than loss.
 /// </summary>
 public sealed class LinkWindow(long bytesMax, int heartbeatTicks)
 {
     public const long BytesMin = 256 * 1024;
 
-    /// <summary>The first burst on an unknown link is sent before any delay can be measured.</summary>
+    /// <summary>The window of a link whose delay has not been measured yet.</summary>
     public const long InitialBytes = 512 * 1024;
 
-    /// <summary>So little ahead of a message that its response measures the link's latency alone.</summary>
+    /// <summary>
+    /// With at most this many bytes ahead of a message, its round trip counts as the link's base latency.
+    /// </summary>
     private const long IdleBytesMax = 16 * 1024;
 
-    /// <summary>Heartbeat intervals without growth after a delay.</summary>
+    /// <summary>
+    /// The number of heartbeat intervals for which the window does not grow after an excessive delay.
+    /// </summary>
     private const ulong HoldHeartbeats = 3;
 
-    /// <summary>Heartbeat intervals without load, after which the link is unknown again.</summary>
+    /// <summary>
+    /// The number of heartbeat intervals without load after which the window returns to its initial size.
+    /// </summary>
     private const ulong MemoryHeartbeats = 50;
 
     private readonly ulong _targetTicks = (ulong)heartbeatTicks;
@@ -26,11 +32,11 @@ public sealed class LinkWindow(long bytesMax, int heartbeatTicks)
     private ulong _growsAt;
     private ulong _loadedAt;
 
-    /// <summary>A message may leave while fewer bytes are unanswered.</summary>
+    /// <summary>The current window. A message may be sent while fewer bytes are in flight.</summary>
     public long Bytes { get; private set; } = Math.Min(InitialBytes, bytesMax);
 
-    /// <summary>A message that needs no disk to be answered was answered now.</summary>
-    /// <param name="bytesAhead">What was unanswered when it left.</param>
+    /// <summary>Adjusts the window to the round-trip time of a message whose response needed no disk access.</summary>
+    /// <param name="bytesAhead">The bytes that were in flight when the message was sent.</param>
     public void Sample(ulong sentAt, long bytesAhead, ulong now)
     {
         var ticks = now - sentAt;

@@ -1,32 +1,37 @@
 namespace Kvorum.Raft;
 
-/// <summary>What a replica in any role remembers of a peer.</summary>
+/// <summary>The state that a replica keeps about a peer in every role.</summary>
 internal sealed class Peer(NodeId node, Membership membership)
 {
     public NodeId Node { get; } = node;
 
-    /// <summary>It votes in the membership that is, or that will be.</summary>
+    /// <summary>Whether the peer is a voter; in a joint membership, one of the new voters.</summary>
     public bool IsIncoming { get; } = membership.IsIncoming(node);
 
-    /// <summary>It votes in the membership that is being left.</summary>
+    /// <summary>Whether the peer is one of the old voters of a joint membership.</summary>
     public bool IsOutgoing { get; } = membership.IsOutgoing(node);
 
-    /// <summary>It is being demoted because it lost its memory.</summary>
+    /// <summary>Whether the peer is being demoted to learner because it lost data.</summary>
     public bool IsDemoted { get; } = membership.IsLearnerNext(node);
 
-    /// <summary>False when its directory is not the one the membership speaks of (<see cref="Standing"/>).</summary>
+    /// <summary>
+    /// False if the peer's incarnation is not the one whose votes count (see <see cref="Standing"/>).
+    /// </summary>
     public bool MayVote { get; set; } = true;
 
-    /// <summary>Its directory is known to be another one, or to have lost something.</summary>
+    /// <summary>Whether the peer's data directory is known to have been replaced or to have lost data.</summary>
     public bool HasLostMemory { get; set; }
 
-    /// <summary>The connection to it broke and neither came back nor did the peer speak since.</summary>
+    /// <summary>Whether the connection broke, with neither a reconnection nor a message from the peer since.</summary>
     public bool IsLinkLost { get; set; }
 
-    /// <summary>The connection to it broke and there is no new one: it may be heard, but nothing reaches it.</summary>
+    /// <summary>
+    /// Whether the connection broke and has not been restored. Messages from the peer may still arrive, but none can be
+    /// sent to it.
+    /// </summary>
     public bool IsUnconnected { get; set; }
 
-    /// <summary>Entries are being read for its mending: one reading at a time.</summary>
+    /// <summary>Whether a disk read for the peer's log repair is in progress. Only one runs at a time.</summary>
     public bool IsMendingRead { get; set; }
 
     public bool IsVoter => IsIncoming || IsOutgoing;

@@ -1,12 +1,12 @@
 namespace Kvorum.Raft;
 
-/// <summary>How a leader feeds a peer.</summary>
+/// <summary>The mode in which a leader replicates to a peer.</summary>
 internal enum ProgressState : byte
 {
-    /// <summary>Where the logs agree is not sure: one message at a time.</summary>
+    /// <summary>The last matching index is unknown, so the leader sends one message at a time.</summary>
     Probe = 0,
 
-    /// <summary>The logs agree: messages leave without waiting for answers, up to the window.</summary>
+    /// <summary>The logs match, so the leader pipelines messages up to the in-flight window.</summary>
     Replicate = 1,
 
     /// <summary>The peer needs entries the log no longer has: a snapshot is on its way.</summary>
@@ -43,19 +43,19 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
 
     public ResendTimeout Resend { get; } = new(options);
 
-    /// <summary>Probing, and the one message allowed is unanswered.</summary>
+    /// <summary>Whether sending is paused, usually because a probe has not been acknowledged yet.</summary>
     public bool IsPaused { get; set; }
 
     /// <summary>The payload of the last probe, in bytes.</summary>
     public int ProbeBytes { get; private set; }
 
-    /// <summary>A read of old entries is under way.</summary>
+    /// <summary>Whether entries for this peer are being read from disk.</summary>
     public bool IsFetching { get; set; }
 
     /// <summary>The tick of the peer's last message in this term.</summary>
     public ulong HeardAt { get; set; } = now;
 
-    /// <summary>It was heard in this term at all.</summary>
+    /// <summary>Whether any message from the peer has arrived in this term.</summary>
     public bool HasAnswered { get; set; }
 
     public bool CanSend => State switch
@@ -65,43 +65,54 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         _ => false,
     };
 
-    /// <summary>The tick at which it was last sent the membership because it was silent; 0 for never.</summary>
+    /// <summary>
+    /// The tick at which the unresponsive peer was last sent a <see cref="MembershipNotice"/>; 0 for never.
+    /// </summary>
     public ulong NoticedAt { get; set; }
 
     /// <summary>Learner: the index that completes its current catch-up round.</summary>
     public LogIndex RoundTarget { get; set; } = next;
 
-    /// <summary>Learner: the tick at which that round started.</summary>
+    /// <summary>For a learner, the tick at which its current catch-up round started.</summary>
     public ulong RoundStartedAt { get; set; } = now;
 
     /// <summary>Learner: how many rounds in a row it completed within an election timeout.</summary>
     public int KeptRounds { get; set; }
 
-    /// <summary>The tick at which something was last sent after silence, or acknowledged.</summary>
+    /// <summary>
+    /// The tick at which the retransmission timer last restarted: on progress, or on a send with nothing in flight.
+    /// </summary>
     public ulong MovedAt { get; set; } = now;
 
     /// <summary>The newest read round the peer confirmed.</summary>
     public ulong ReadRound { get; set; }
 
-    /// <summary>The commit index the peer has been told, as far as it can use it.</summary>
+    /// <summary>The highest commit index sent to the peer, capped at the entries that it has been sent.</summary>
     public LogIndex CommitSent { get; set; }
 
-    /// <summary>The peer's own clients wait for this index: it is told at once when that is committed.</summary>
+    /// <summary>
+    /// The index that the peer's clients wait for. Commits up to it are sent to the peer without delay.
+    /// </summary>
     public LogIndex CommitWanted { get; set; }
 
     /// <summary>The peer's <see cref="CommitInterest"/>, as of its last acknowledgement.</summary>
     public bool AwaitsCommits { get; set; } = true;
 
-    /// <summary>What is being sent in state <see cref="ProgressState.Snapshot"/>.</summary>
+    /// <summary>The snapshot being sent in state <see cref="ProgressState.Snapshot"/>.</summary>
     public SnapshotDescriptor? Snapshot { get; private set; }
 
-    /// <summary>The size of the snapshot offered last. The peer still lags after it has installed that.</summary>
+    /// <summary>
+    /// The size of the last snapshot offered. It is kept after the transfer, while the peer catches up on the log.
+    /// </summary>
     public ulong SnapshotBytes { get; private set; }
 
-    /// <summary>How far the transfer of <see cref="Snapshot"/> is.</summary>
+    /// <summary>The progress of the transfer of <see cref="Snapshot"/>.</summary>
     public SnapshotStream Stream { get; } = new(options.SnapshotChunksInflightMax, options.SnapshotChunkBytesMax);
 
-    /// <summary>The peer's log equals ours up to <paramref name="match"/>. Returns whether that is news.</summary>
+    /// <summary>
+    /// Records that the peer's log matches up to <paramref name="match"/>, and returns whether the match index
+    /// advanced.
+    /// </summary>
     public bool Acknowledge(LogIndex match, ulong now)
     {
         if (match <= Match)
@@ -116,7 +127,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         return true;
     }
 
-    /// <summary>Entries up to <paramref name="last"/> left.</summary>
+    /// <summary>Records that the entries up to <paramref name="last"/> were sent.</summary>
     public void Sent(LogIndex last, int bytes, ulong now)
     {
         if (State == ProgressState.Probe)
@@ -136,17 +147,21 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         Inflight.Add(last, bytes, now);
     }
 
-    /// <summary>A large message is crossing the link in either direction, and the rest waits behind it.</summary>
+    /// <summary>
+    /// Counts the peer as active and suspends retransmission, because a large message is occupying the link.
+    /// </summary>
     public void OnLinkBusy(ulong now)
     {
         HeardAt = now;
         _busyUntil = now + (ulong)options.ElectionTicks;
     }
 
-    /// <summary>For how long a response has been missing without an explanation.</summary>
+    /// <summary>Returns the ticks since the last progress, or 0 while a large message is occupying the link.</summary>
     public ulong StalledTicks(ulong now) => now < _busyUntil ? 0 : now - MovedAt;
 
-    /// <summary>The peer lives, but what was sent may not be answered: lost, or its link or disk is slow.</summary>
+    /// <summary>
+    /// Probes a live peer again if its acknowledgement is overdue: a message was lost, or its link or disk is slow.
+    /// </summary>
     public void ResendIfOverdue(ulong now)
     {
         if (IsPaused && StalledTicks(now) >= Resend.Ticks(heartbeatsMin: 1, ProbeBytes))
@@ -170,13 +185,16 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     }
 
     /// <summary>
-    /// Messages in flight may be lost, so the probe restarts after <see cref="Match"/>. If that entry is compacted,
-    /// a probe keeps its place: Match is still zero on a new leader, and a peer that has the log would get a snapshot.
+    /// Restarts probing after <see cref="Match"/>, because messages in flight may be lost. If that entry is compacted,
+    /// a running probe keeps its index: Match is still zero on a new leader, and an up-to-date peer would get a
+    /// needless snapshot.
     /// </summary>
     public void ProbeAgain(LogIndex logStart) =>
         BecomeProbe(State == ProgressState.Probe && Match < logStart ? Next : Match.Next);
 
-    /// <summary>What the peer acknowledged is void; its first refusal tells where its log ends.</summary>
+    /// <summary>
+    /// Discards the peer's acknowledgements and probes again. Its first rejection reveals where its log ends.
+    /// </summary>
     public void Forget()
     {
         Match = LogIndex.Zero;

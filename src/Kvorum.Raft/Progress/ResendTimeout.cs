@@ -7,7 +7,9 @@ namespace Kvorum.Raft;
 /// </remarks>
 internal sealed class ResendTimeout(RaftOptions options)
 {
-    /// <summary>What a thin link carries in a heartbeat interval: 5 Mbit/s by default.</summary>
+    /// <summary>
+    /// The bytes that a slow link is assumed to carry per heartbeat interval: 5 Mbit/s at the default interval.
+    /// </summary>
     private const int BytesPerHeartbeat = 64 * 1024;
 
     private const int TransferElectionsMax = 3;
@@ -17,11 +19,17 @@ internal sealed class ResendTimeout(RaftOptions options)
     private ulong _lastSampleTicks = ulong.MaxValue;
     private ulong _roundTripTicks;
 
-    /// <summary>Two round trips: at least so many heartbeats, at most an election timeout.</summary>
+    /// <summary>
+    /// Returns two round-trip times, but at least <paramref name="heartbeatsMin"/> heartbeat intervals and at most an
+    /// election timeout.
+    /// </summary>
     public ulong Ticks(int heartbeatsMin) => Math.Max(
         (ulong)(heartbeatsMin * options.HeartbeatTicks), Math.Min(2 * _roundTripTicks, (ulong)options.ElectionTicks));
 
-    /// <summary>The same plus the time to transfer a message: copies would fill a link that is slow.</summary>
+    /// <summary>
+    /// Returns the timeout plus the time to transmit <paramref name="bytes"/>, so that retransmissions do not saturate
+    /// a slow link.
+    /// </summary>
     public ulong Ticks(int heartbeatsMin, int bytes) => Ticks(heartbeatsMin) + (ulong)Math.Min(
         bytes / BytesPerHeartbeat * options.HeartbeatTicks, TransferElectionsMax * options.ElectionTicks);
 

@@ -1,15 +1,15 @@
 namespace Kvorum.Raft;
 
-/// <summary>The forwarded messages of one term that its leader has seen.</summary>
+/// <summary>Detects duplicates among the proposals that are forwarded to a leader during one term.</summary>
 internal sealed class SeenForwards
 {
-    /// <summary>The most forwarded messages remembered, to know a copy by.</summary>
+    /// <summary>The most forwarded messages that are tracked for duplicate detection.</summary>
     internal const int ForwardsRememberedMax = 16_384;
 
     private readonly HashSet<(NodeId From, ulong RequestId, int Offset)> _forwards = [];
     private readonly Queue<(NodeId From, ulong RequestId, int Offset)> _forwardsInOrder = new();
 
-    /// <summary>Whether this is the first copy of a forwarded message that comes in this term.</summary>
+    /// <summary>Records the message and returns whether it is new rather than a duplicate.</summary>
     public bool IsFirst(ForwardProposals forward)
     {
         var id = (forward.From, forward.RequestId, forward.Offset);

@@ -1,12 +1,12 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// How far a leader is with the transfer of one snapshot to one peer: what the peer has, what left, and what is being
-/// read. Chunks leave without waiting for answers, up to the window; what is lost on the way is sent again from the
-/// first byte the peer does not have.
+/// Tracks the transfer of one snapshot to one peer. Chunks are pipelined up to a window. After a loss, the leader
+/// resends from the first byte that the peer lacks (go-back-N).
 /// </summary>
 /// <remarks>
-/// Read, sent and stored in order, so three numbers say everything: Stored &lt;= Sent &lt;= Asked.
+/// Chunks are read, sent and stored in order, so three offsets describe the state: <see cref="Stored"/> &lt;=
+/// <see cref="Sent"/> &lt;= <see cref="Asked"/>.
 /// </remarks>
 /// <param name="chunksMax">The most chunks asked for and not yet stored.</param>
 /// <param name="chunkBytesMax">Size of a chunk.</param>
@@ -14,28 +14,30 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
 {
     private ulong _length;
 
-    /// <summary>Everything before this byte had left when the peer was last asked for its place.</summary>
+    /// <summary>
+    /// The value of <see cref="Sent"/> when the peer was last probed for its offset; null if no probe is pending.
+    /// </summary>
     private ulong? _questionAt;
 
     /// <summary>
-    /// What is sent again because something seemed lost ends here; until the peer has more, only a question finds
-    /// another loss. Otherwise the responses under way, or those to needless copies, would start it anew.
+    /// The end of the range being retransmitted. Until the peer gets past it, only a probe can detect another loss.
+    /// Otherwise replies still in flight, or replies to duplicates, would restart the retransmission.
     /// </summary>
     private ulong _resentUntil;
 
-    /// <summary>The first byte the peer does not have, as far as it said.</summary>
+    /// <summary>The offset of the first byte that the peer lacks, according to its last reply.</summary>
     public ulong Stored { get; private set; }
 
-    /// <summary>The first byte that has not left.</summary>
+    /// <summary>The offset of the first byte that has not been sent.</summary>
     public ulong Sent { get; private set; }
 
-    /// <summary>The first byte that was not asked of the disk.</summary>
+    /// <summary>The offset of the first byte that has not been requested from disk.</summary>
     public ulong Asked { get; private set; }
 
     /// <summary>Chunks under way: being read, or sent and not stored.</summary>
     public int Count => (int)((Asked - Stored + (ulong)chunkBytesMax - 1) / (ulong)chunkBytesMax);
 
-    /// <summary>A transfer begins; the peer's place is not known.</summary>
+    /// <summary>Starts a transfer, for which the peer's offset is not known yet.</summary>
     public void Begin(ulong length)
     {
         _length = length;
@@ -44,15 +46,15 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
         Restart(0);
     }
 
-    /// <summary>The peer is being asked where to go on.</summary>
+    /// <summary>Records that the peer is being probed for its offset.</summary>
     public void Questioned() => _questionAt = Sent;
 
-    /// <summary>The peer says which byte is the first it does not have.</summary>
+    /// <summary>Handles the offset that the peer reported, and rewinds if chunks were lost.</summary>
     public void OnStored(ulong offset)
     {
         if (offset > Sent)
         {
-            Restart(offset); // It has what an earlier transfer brought.
+            Restart(offset); // The peer already has data from an earlier transfer.
         }
         else if (offset > Stored)
         {
@@ -84,11 +86,12 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     }
 
     /// <summary>
-    /// Whether a chunk that was read is the next to leave; others are of a place the transfer has left.
+    /// Whether the chunk at this offset is the next to send. Any other was requested before the stream was
+    /// repositioned.
     /// </summary>
     public bool IsDue(ulong offset) => offset == Sent && offset < Asked;
 
-    /// <summary>The next chunk leaves.</summary>
+    /// <summary>Records that the next chunk was sent.</summary>
     public void OnSent(int bytes)
     {
         Sent += (ulong)bytes;
@@ -96,9 +99,9 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     }
 
     /// <summary>
-    /// The peer has nothing new: a chunk before the one it answers to is missing, or it answers a question. That found
-    /// everything in place, or something that left before is missing, or nothing has left at all for so long that it is
-    /// read again.
+    /// Decides whether a reply without progress means a loss. After a probe it does if data sent before the probe is
+    /// missing, or if a disk read has stalled. Otherwise it means that an earlier chunk is missing, unless that range
+    /// is already being resent.
     /// </summary>
     private bool HasLost(ulong offset)
     {

@@ -1,8 +1,8 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Arithmetic of two sets of voters: what needs a majority needs one of each (thesis §4.3). Without outgoing voters it
-/// is that of one set. Pure functions, tested by exhaustion.
+/// Quorum calculations for joint consensus, which needs a majority of each of two sets of voters (thesis §4.3). Without
+/// outgoing voters, a single majority decides. The functions are pure and tested exhaustively.
 /// </summary>
 internal static class JointQuorum
 {
@@ -13,7 +13,9 @@ internal static class JointQuorum
         return outgoing.IsEmpty ? reached : Math.Min(reached, Majority.Reached(outgoing));
     }
 
-    /// <summary>Won with both sets, lost with one.</summary>
+    /// <summary>
+    /// Returns the election's result: won if it is won in both sets, and lost if it is lost in either.
+    /// </summary>
     public static VoteResult Result(VoteCount incoming, VoteCount outgoing)
     {
         var one = Majority.Result(incoming.Voters, incoming.Granted, incoming.Refused);
@@ -29,10 +31,10 @@ internal static class JointQuorum
     }
 }
 
-/// <summary>Answers of one set of voters.</summary>
+/// <summary>The tally of votes in one set of voters.</summary>
 internal record struct VoteCount(int Voters, int Granted, int Refused);
 
-/// <summary>Gathers a value per voter for both sets; a voter of both stands in both.</summary>
+/// <summary>Collects one value per voter for the two sets of a joint quorum. A voter may be in both.</summary>
 internal ref struct JointValues(Span<ulong> incoming, Span<ulong> outgoing)
 {
     private readonly Span<ulong> _incoming = incoming;

@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>What a vote came to.</summary>
+/// <summary>The result of counting votes.</summary>
 internal enum VoteResult : byte
 {
     /// <summary>Neither side has a majority yet.</summary>
@@ -13,7 +13,7 @@ internal enum VoteResult : byte
     Lost = 2,
 }
 
-/// <summary>Arithmetic of one set of voters: pure functions, tested by exhaustion.</summary>
+/// <summary>Quorum calculations for one set of voters. The functions are pure and tested exhaustively.</summary>
 internal static class Majority
 {
     /// <summary>How many of <paramref name="voters"/> are a majority.</summary>
@@ -46,10 +46,7 @@ internal static class Majority
         return reached[reached.Length - Size(reached.Length)];
     }
 
-    /// <summary>
-    /// The outcome when <paramref name="granted"/> and <paramref name="refused"/> of <paramref name="voters"/>
-    /// answered.
-    /// </summary>
+    /// <summary>Returns the election's result, given how many of the voters granted and refused their vote.</summary>
     public static VoteResult Result(int voters, int granted, int refused)
     {
         Invariant.Holds(granted + refused <= voters, "A voter answers a campaign once (paper §5.2).");

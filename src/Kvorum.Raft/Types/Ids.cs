@@ -36,14 +36,14 @@ public readonly record struct Term(ulong Value) : IComparable<Term>
     public override string ToString() => Value.ToString((IFormatProvider?)null);
 }
 
-/// <summary>A place in the log (paper §5.3). The first entry has index 1; 0 stands before the log.</summary>
+/// <summary>A position in the log (paper §5.3). The first entry has index 1, and 0 is the position before it.</summary>
 public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
     public static LogIndex Zero => default;
 
     public LogIndex Next => new(Value + 1);
 
-    /// <summary>The index before this one; misuse on index 0.</summary>
+    /// <summary>The index before this one. Throws for index 0.</summary>
     public LogIndex Previous
     {
         get
@@ -79,17 +79,20 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 /// <summary>An entry's identity: two entries with the same term and index are the same entry (paper §5.3).</summary>
 public readonly record struct EntryId(Term Term, LogIndex Index)
 {
-    /// <summary>The place before the first entry.</summary>
+    /// <summary>The position before the first entry.</summary>
     public static EntryId Start => default;
 
-    /// <summary>Whether a log that ends here is at least as up to date as one that ends there (paper §5.4.1).</summary>
+    /// <summary>
+    /// Whether a log that ends with this entry is at least as up to date as one that ends with <paramref name="other"/>
+    /// (paper §5.4.1).
+    /// </summary>
     public bool IsAtLeastAsUpToDateAs(EntryId other) =>
         Term > other.Term || (Term == other.Term && Index >= other.Index);
 
     public override string ToString() => $"{Term}/{Index}";
 }
 
-/// <summary>The number of one durable write that a replica asked for; rises by one per write, 0 = none.</summary>
+/// <summary>The sequence number of a durable write that a replica requested; 0 means none.</summary>
 public readonly record struct WriteId(ulong Value) : IComparable<WriteId>
 {
     public static WriteId None => default;

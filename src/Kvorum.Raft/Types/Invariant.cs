@@ -2,7 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Kvorum.Raft;
 
-/// <summary>Checks that stay on in release builds: a replica that is wrong stops, the others go on.</summary>
+/// <summary>
+/// Assertions that stay enabled in release builds. A replica that violates one stops, and the rest of the cluster
+/// continues.
+/// </summary>
 public static class Invariant
 {
     /// <summary>Stops the replica when <paramref name="condition"/> is false.</summary>

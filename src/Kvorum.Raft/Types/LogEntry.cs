@@ -1,6 +1,8 @@
 namespace Kvorum.Raft;
 
-/// <summary>What an entry's payload is. Stable numbers: they are on disk and on the wire, never reused.</summary>
+/// <summary>
+/// The type of an entry's payload. The values are part of the disk and wire formats, and are never reused.
+/// </summary>
 public enum EntryKind : byte
 {
     /// <summary>Empty; a leader appends one at the start of its term (paper §8).</summary>
@@ -9,11 +11,13 @@ public enum EntryKind : byte
     /// <summary>A command of the state machine; opaque to consensus.</summary>
     Command = 2,
 
-    /// <summary>A membership (voters and learners) that is in force from its append on (thesis §4.1).</summary>
+    /// <summary>
+    /// A membership (voters and learners), which takes effect as soon as it is appended (thesis §4.1).
+    /// </summary>
     Membership = 3,
 }
 
-/// <summary>A place in the log with its content.</summary>
+/// <summary>An entry of the Raft log.</summary>
 /// <param name="Id">Term and index.</param>
 /// <param name="Kind">How to read <paramref name="Payload"/>.</param>
 /// <param name="Payload">
@@ -27,14 +31,14 @@ public readonly record struct LogEntry(EntryId Id, EntryKind Kind, ReadOnlyMemor
     public LogIndex Index => Id.Index;
 }
 
-/// <summary>What must survive a crash beside the log (paper Fig. 2, persistent state).</summary>
+/// <summary>The state besides the log that must survive a crash (paper Fig. 2, persistent state).</summary>
 /// <param name="Term">The latest term this replica has seen.</param>
-/// <param name="VotedFor">Whom it voted for in that term; null for nobody.</param>
+/// <param name="VotedFor">The candidate that it voted for in that term, or null.</param>
 public readonly record struct HardState(Term Term, NodeId? VotedFor)
 {
     /// <summary>
-    /// At least the term of an entry, or of a snapshot, that this replica has: it was in that term. Whom it voted for
-    /// there need not be remembered: candidates of that term have no entry of it, so it refuses them all (§5.4.1).
+    /// Raises the term to at least that of an entry or snapshot that this replica has. Its vote in that term can safely
+    /// be forgotten: candidates of a term have no entry from it, so this replica rejects them all (paper §5.4.1).
     /// </summary>
     public HardState In(Term term) => term > Term ? new HardState(term, VotedFor: null) : this;
 }

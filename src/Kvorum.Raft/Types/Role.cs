@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>What a replica is at the moment (paper §5.1; pre-candidate: thesis §9.6).</summary>
+/// <summary>A replica's current role (paper §5.1; pre-candidate: thesis §9.6).</summary>
 public enum Role : byte
 {
     Follower = 0,

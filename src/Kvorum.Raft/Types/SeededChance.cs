@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>The replica's own generator (SplitMix64): the same seed gives the same run, on every machine.</summary>
+/// <summary>A SplitMix64 pseudorandom generator, which gives the same sequence for a seed on every machine.</summary>
 internal struct SeededChance(ulong seed)
 {
     private ulong _state = seed;

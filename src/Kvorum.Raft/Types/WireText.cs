@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Kvorum.Raft;
 
-/// <summary>Text on the wire: UTF-8, and nothing that is not.</summary>
+/// <summary>Encodes strings as UTF-8 and decodes them strictly.</summary>
 internal static class WireText
 {
     private static readonly UTF8Encoding _strict =
@@ -12,7 +12,7 @@ internal static class WireText
 
     public static int Write(string text, Span<byte> output) => Encoding.UTF8.GetBytes(text, output);
 
-    /// <returns>Null when the bytes are no UTF-8.</returns>
+    /// <returns>Null if the bytes are not valid UTF-8.</returns>
     public static string? Read(ReadOnlySpan<byte> input)
     {
         try

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace Kvorum.Raft;
 
 /// <summary>
-/// One log entry to bytes and back, the same in a peer frame and in a log record; the layout is in docs/formats.md.
+/// Encodes and decodes a log entry. Peer frames and log records share the layout, which is in docs/formats.md.
 /// </summary>
 public static class EntryCodec
 {

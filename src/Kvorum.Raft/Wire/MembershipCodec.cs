@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace Kvorum.Raft;
 
 /// <summary>
-/// A membership to bytes and back, the same in a log entry, a peer message and a snapshot file; the layout is in
+/// Encodes and decodes a membership. Log entries, peer messages and snapshot files share the layout, which is in
 /// docs/formats.md.
 /// </summary>
 public static class MembershipCodec
@@ -61,7 +61,7 @@ public static class MembershipCodec
         return writer.Written;
     }
 
-    /// <summary>The encoded bytes in an array of their own.</summary>
+    /// <summary>Encodes the membership into a new array.</summary>
     public static byte[] Encode(Membership membership)
     {
         var bytes = new byte[Size(membership)];

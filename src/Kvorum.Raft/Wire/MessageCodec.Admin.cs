@@ -2,7 +2,9 @@ using System.Diagnostics;
 
 namespace Kvorum.Raft;
 
-/// <summary>Messages about members, leaders and damaged logs; rare, and never on the way of a command.</summary>
+/// <summary>
+/// Encodes and decodes the messages for membership, leadership transfer and log repair, which are off the hot path.
+/// </summary>
 public static partial class MessageCodec
 {
     private static int SizeOf(MembershipChange change) =>

@@ -60,7 +60,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
     }
 
     /// <summary>
-    /// A number of things of which the rest of the message must hold at least <paramref name="bytesEach"/> each.
+    /// Reads an item count, and fails unless the rest of the message has at least <paramref name="bytesEach"/> bytes
+    /// per item.
     /// </summary>
     public int Count(int bytesEach)
     {
@@ -74,7 +75,9 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
         return (int)count;
     }
 
-    /// <summary>A number that only names a place or an amount; it allocates nothing.</summary>
+    /// <summary>
+    /// Reads a non-negative integer. It is not checked against the message's length, so it must not size an allocation.
+    /// </summary>
     public int Number()
     {
         var number = UInt32();
@@ -117,8 +120,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
     }
 
     /// <summary>
-    /// Entries that follow <paramref name="previous"/> without a gap, of terms that never fall nor pass <paramref
-    /// name="termMax"/>.
+    /// Reads entries and checks that they follow <paramref name="previous"/> without a gap, with terms that never
+    /// decrease or exceed <paramref name="termMax"/>.
     /// </summary>
     public LogEntry[] Entries(EntryId previous, Term termMax)
     {
