@@ -7,14 +7,19 @@ internal enum ArchiveFileKind
     /// <summary>The whole state at one log index.</summary>
     Full,
 
-    /// <summary>Log entries; without any, it says that nothing changed until its time.</summary>
+    /// <summary>
+    /// Log entries. A log file without entries is a heartbeat: it records that nothing changed up to its time.
+    /// </summary>
     Log,
 
     /// <summary>Records that log entries were compacted before they could be archived.</summary>
     Gap,
 }
 
-/// <summary>What a file's name says (docs/formats.md, "Archive"). Listings alone give the restorable periods.</summary>
+/// <summary>
+/// An archive file, as described by its name (docs/formats.md, "Archive"). The names alone are enough to find the
+/// restorable periods.
+/// </summary>
 /// <param name="Folder">TIMELINE/full, or TIMELINE/log/GROUP.</param>
 /// <param name="After">The log index before the file's first entry.</param>
 /// <param name="Time">Unix milliseconds at which the store was at <paramref name="Last"/>.</param>

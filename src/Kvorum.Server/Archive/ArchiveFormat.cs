@@ -8,15 +8,18 @@ namespace Kvorum.Server.Archive;
 /// <summary>A file of an archive cannot be used; the message names it and the cause.</summary>
 internal sealed class ArchiveException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    /// <summary>The key is wrong or missing, so no other moment of the timeline can be restored either.</summary>
+    /// <summary>
+    /// Whether the encryption key is wrong or missing, in which case no part of the timeline can be restored.
+    /// </summary>
     public bool IsAboutKey { get; init; }
 }
 
-/// <summary>What every file's content begins with.</summary>
+/// <summary>The metadata at the start of every archive file's content.</summary>
 /// <param name="Incarnations">
-/// The data directories that the writer knew. They tell a cluster from its restored copy, whose id may be the same.
+/// The ids of the data directories that the writer knew. They distinguish a cluster from a restored copy with the same
+/// cluster id.
 /// </param>
-/// <param name="End">The state after the file.</param>
+/// <param name="End">The log position and state at the end of the file.</param>
 internal sealed record ArchivePreamble(IReadOnlyList<ulong> Incarnations, LogMark End);
 
 /// <summary>The layout that writer and reader share (docs/formats.md, "Archive").</summary>
@@ -36,12 +39,14 @@ internal static class ArchiveFormat
     public const int NonceBytes = 12;
     public const int MarkBytes = 48;
 
-    /// <summary>As a record of the write-ahead log.</summary>
+    /// <summary>The maximum size of an entry, which equals that of a write-ahead log record.</summary>
     public const int EntryBytesMax = 64 << 20;
 
     public static ReadOnlySpan<byte> Magic => "KVARCHV\0"u8;
 
-    /// <summary>Binds a file to its timeline and its place in it.</summary>
+    /// <summary>
+    /// Hashes a name. A file's header stores the hash of its own name, so that a moved or renamed file is detected.
+    /// </summary>
     public static ulong HashOf(string name) =>
         BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
 

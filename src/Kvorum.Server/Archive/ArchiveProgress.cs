@@ -4,20 +4,22 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>What the log shipper, the full backups and the watch share, and report. Thread-safe.</summary>
+/// <summary>
+/// The state that the archive's three background jobs share, and from which its status is reported. Thread-safe.
+/// </summary>
 internal sealed class ArchiveProgress(string location, TimeProvider time, ILogger logger)
 {
     private const int GapsKeptMax = 10;
 
-    /// <summary>How long a refused deletion is taken to hold for other files too.</summary>
+    /// <summary>After a deletion is denied, how long other deletions are assumed to be denied too.</summary>
     private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
 
-    /// <summary>A look of a follower that takes longer is hung.</summary>
+    /// <summary>A follower's check of the archive is reported as hung after this time.</summary>
     private static readonly TimeSpan LookTimeMax = TimeSpan.FromSeconds(40);
 
     private readonly Lock _lock = new();
 
-    /// <summary>Of the log, the full backups, and pruning.</summary>
+    /// <summary>The current error of each activity: log shipping, full backups and pruning.</summary>
     private readonly string?[] _problems = new string?[3];
     private bool _isWriting;
     private Timeline? _timeline;
@@ -34,7 +36,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private string? _lostTimeline;
     private long? _deleteRefusedAt;
 
-    // What this node found as a follower.
+    // The results of this node's checks as a follower.
     private bool _isUnshared;
     private string? _accessProblem;
     private long? _lookingSince;
@@ -101,7 +103,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    /// <summary>The timeline is not known to be restorable until <see cref="OnRestorable"/>.</summary>
+    /// <summary>
+    /// Sets the current timeline, which counts as not restorable until <see cref="OnRestorable"/> confirms it.
+    /// </summary>
     public void Reset(Timeline? timeline)
     {
         lock (_lock)
@@ -158,7 +162,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    /// <param name="timeline">Null if no other cluster writes.</param>
+    /// <param name="timeline">The timeline that another cluster is writing; null if there is none.</param>
     public void OnOtherWriter(string? timeline)
     {
         lock (_lock)

@@ -8,7 +8,7 @@ using static Kvorum.Server.Archive.ArchiveFormat;
 namespace Kvorum.Server.Archive;
 
 /// <summary>Reads one file of an archive. No byte is returned before its block has been verified.</summary>
-/// <remarks>Every method throws <see cref="ArchiveException"/> for a file that is not as it was written.</remarks>
+/// <remarks>Every method throws <see cref="ArchiveException"/> if the file is corrupt or was altered.</remarks>
 internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key) : IDisposable
 {
     private readonly BlockCodec _codec = new();
@@ -79,7 +79,7 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         return DecodeMark(bytes);
     }
 
-    /// <summary>In memory of its own, because the state machine may keep parts of an entry.</summary>
+    /// <summary>Reads an entry into a new array, because the state machine may keep references into it.</summary>
     public byte[] ReadEntry()
     {
         Span<byte> bytes = stackalloc byte[sizeof(int)];

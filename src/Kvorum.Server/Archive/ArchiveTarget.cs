@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Archive;
 
 /// <summary>The node and the archive that it writes.</summary>
-/// <param name="CurrentNode">A lab replaces the node when it restarts it.</param>
+/// <param name="CurrentNode">Returns the node, which changes when the fault lab restarts it.</param>
 internal sealed record ArchiveTarget(
     ServerOptions Options, ArchiveSettings Settings, IArchiveStore Store, Func<KvorumNode> CurrentNode,
     TimeProvider Time, ILogger Logger)
@@ -18,7 +18,10 @@ internal sealed record ArchiveTarget(
     /// <summary>Knows the addresses of the other members.</summary>
     public MemberDirectory? Members { get; init; }
 
-    /// <summary>From the settings, because a copied data directory holds the address of its source.</summary>
+    /// <summary>
+    /// The marker name for this node's peer URL. The URL comes from the settings, because a copied data directory holds
+    /// the original node's address.
+    /// </summary>
     public string OwnMarker => Lineage.MarkerOf(MemberUrl.OwnPeerUrl(Options));
 
     public string[] MemberMarkers => Node.Status is var status
@@ -36,7 +39,7 @@ internal sealed record ArchiveTarget(
         : [];
 
     /// <summary>Prepares a file, for <see cref="IArchiveStore.Put"/>.</summary>
-    /// <param name="write">Writes what follows the preamble; false gives up.</param>
+    /// <param name="write">Writes the content after the preamble; returns false to abandon the file.</param>
     public Spool? Prepare(ArchiveFile file, LogMark end, Func<ArchiveWriter, bool> write)
     {
         var spool = new Spool(Options);
@@ -62,8 +65,10 @@ internal sealed record ArchiveTarget(
     }
 
     /// <summary>Reads the beginning of a file.</summary>
-    /// <returns>The state after it; null if another cluster wrote it, whose id may be the same.</returns>
-    /// <exception cref="ArchiveException">It is damaged, or has another key.</exception>
+    /// <returns>
+    /// The log position at the file's end; null if another cluster wrote it, even one with the same id.
+    /// </returns>
+    /// <exception cref="ArchiveException">The file is corrupt, or was encrypted with another key.</exception>
     public LogMark? EndOfOwn(ArchiveFile file, CancellationToken cancel)
     {
         using var reader = new ArchiveReader(Store.Open(file.Name, cancel), file.Name, Settings.Key);
@@ -71,7 +76,7 @@ internal sealed record ArchiveTarget(
         return incarnations.Intersect(Incarnations).Any() ? end : null;
     }
 
-    /// <returns>False if this node may not delete, which is no failure.</returns>
+    /// <returns>False if this node lacks permission to delete, which is not an error.</returns>
     public bool TryDelete(string name, CancellationToken cancel)
     {
         try

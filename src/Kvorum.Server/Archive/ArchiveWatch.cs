@@ -3,23 +3,25 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Looks at what others write. A follower checks that it could continue the leader's timeline, and the leader that no
-/// other cluster uses the archive. A running cluster adds a file every five seconds, so two looks tell whether a
-/// timeline is being written, without comparing clocks.
+/// Monitors other nodes' writes to the archive. A follower checks that it could continue the leader's timeline; the
+/// leader checks that no other cluster uses the archive. A running cluster adds a file every five seconds, so two
+/// listings show whether a timeline is active without comparing clocks.
 /// </summary>
 internal sealed class ArchiveWatch(ArchiveTarget target)
 {
     public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(15);
 
-    /// <summary>One failed look is no finding.</summary>
+    /// <summary>The number of consecutive failed checks after which a problem is reported.</summary>
     private const int MissesMax = 2;
 
-    /// <summary>Buckets charge for each write.</summary>
+    /// <summary>
+    /// Write permission is tested only once in this many checks, because object stores charge for each write.
+    /// </summary>
     private const int LooksPerProbe = 3;
 
     private readonly IArchiveStore _store = target.Store;
 
-    /// <summary>The newest file of each timeline at the last look.</summary>
+    /// <summary>The newest file of each timeline at the last check.</summary>
     private readonly Dictionary<string, ArchiveFile> _tips = [];
     private (bool Follows, Timeline? Written) _role;
     private long? _lookedAt;
@@ -72,7 +74,8 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
                 var grown = Grown(Timeline.All(_store, cancel).Where(other => other != own), cancel);
                 if (_hasLooked)
                 {
-                    // After a change of the key, the former leader may still finish the former timeline.
+                    // Ignore this cluster's own earlier timelines: after a key change, the former leader may still be
+                    // finishing one.
                     var replaced = grown.Count == 0 ? [] : Lineage.ReplacedBy(own, cancel);
                     target.Progress.OnOtherWriter(
                         grown.Find(other => replaced.GetValueOrDefault(other.Name) != long.MaxValue)?.Name);
@@ -83,7 +86,7 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         }
         catch (IOException)
         {
-            // The log shipper reports an archive that fails.
+            // The log shipper already reports I/O errors of the archive.
         }
     }
 
@@ -102,7 +105,7 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         }
         catch (FileNotFoundException)
         {
-            return; // The leader has just replaced its idle file.
+            return; // The leader has just replaced its heartbeat file.
         }
         catch (Exception e) when (e is IOException or ArchiveException)
         {
@@ -113,7 +116,7 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
             target.Progress.OnLooking(isLooking: false);
         }
 
-        // At the first look every file is new, also in a directory that nobody writes.
+        // The first check counts as a miss, because every file looks new then, even in an unused directory.
         (_misses, _hasLooked) = (_followed is null || !_hasLooked ? _misses + 1 : 0, true);
         if (_misses is 0 or >= MissesMax)
         {
@@ -121,11 +124,11 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         }
     }
 
-    /// <returns>The timeline to which this cluster has added a file since the last look; null if none.</returns>
+    /// <returns>The timeline to which this cluster has added a file since the last check; null if none.</returns>
     /// <exception cref="ArchiveException">The new file cannot be read.</exception>
     private Timeline? FindFollowed(ulong cluster, CancellationToken cancel)
     {
-        // Usually one listing is enough.
+        // Check the known timeline first, which usually takes just one listing.
         var grown = _followed is { } known
             && IsNew(known, known.Files(_tips[known.Name].Folder, cancel).MaxBy(file => (file.Last, file.Time)))
                 ? [known]
@@ -163,7 +166,9 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         return true;
     }
 
-    /// <summary>Checks the permission to write. Where the file cannot be deleted, it is written only once.</summary>
+    /// <summary>
+    /// Tests write permission by creating and deleting a file. If deletion is denied, the test is not repeated.
+    /// </summary>
     private void Probe(Timeline timeline, CancellationToken cancel)
     {
         if (_looksUntilProbe == 0)

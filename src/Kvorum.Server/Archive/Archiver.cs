@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Runs the log shipper, the full backups and the watch, each on a thread of its own, because a mount may block it for
-/// ever. No failure reaches the node.
+/// Runs the log shipper, the full backups and the archive monitor. Each has its own thread, because a network mount can
+/// block forever. Their failures never affect the node.
 /// </summary>
 internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 {
@@ -35,7 +35,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 
     public ArchiveStatus Status()
     {
-        // The shipper may hang, and then does not notice a change of role.
+        // Update the role here too, because a hung shipper would not notice that it changed.
         target.Progress.OnRole(target.Node.Status.Role is NodeRole.Leader);
         return target.Progress.Status();
     }
@@ -90,13 +90,14 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             }
             catch (Exception e) when (!stop.IsCancellationRequested)
             {
-                // Waiting for a quorum is cheap; a full backup copies the whole store.
+                // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because a full backup
+                // copies the whole store.
                 target.Progress.OnAttempt(isFullBackup, e);
                 backoff = e is KvorumException ? Tick : 2 * backoff;
                 wait = backoff = backoff < backoffMax ? backoff : backoffMax;
             }
 
-            // A backoff ends when the shipper finds that the archive has changed.
+            // A full backup's back-off ends early if the shipper finds that the archive has changed.
             while (wait > TimeSpan.Zero && !stop.WaitHandle.WaitOne(wait < Tick ? wait : Tick))
             {
                 wait = isFullBackup && epoch != target.Progress.Current.Epoch ? TimeSpan.Zero : wait - Tick;

@@ -39,8 +39,10 @@ internal sealed record BackupRequest(string Text)
 
     /// <summary>Asks the cluster that wrote last for a full backup, and waits for it.</summary>
     /// <param name="timelines">The timelines to choose from; at least one.</param>
-    /// <param name="wait">Pauses between two looks, or throws to give up.</param>
-    /// <exception cref="ArchiveException">Several clusters write, or the one asked took no backup.</exception>
+    /// <param name="wait">Pauses between two polls, or throws to give up.</param>
+    /// <exception cref="ArchiveException">
+    /// Several clusters write the archive, or the chosen cluster took no backup.
+    /// </exception>
     public static ArchiveFile Send(IReadOnlyList<Timeline> timelines, Action wait, CancellationToken cancel)
     {
         var asked = Choose(timelines, cancel);
@@ -49,14 +51,14 @@ internal sealed record BackupRequest(string Text)
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{asked.Name} {Guid.NewGuid():N}\n"));
         store.Put(FileName, content, cancel);
 
-        // A later request may take this one's place.
+        // A later request may overwrite ours, so wait for whichever request is in the file.
         while (Read(store, CancellationToken.None) is { } request
             && !store.Exists($"{asked.Name}/{request.Receipt}", CancellationToken.None))
         {
             wait();
         }
 
-        // A cluster that has replaced the one asked answers in its place.
+        // Search new timelines too, because a cluster that replaced the chosen one handles its requests.
         return Timeline.All(store, cancel).Except(known).Append(asked)
             .SelectMany(timeline => timeline.Fulls(cancel)).Except(before).MaxBy(file => file.Time)
             ?? throw new ArchiveException($"The request was removed without a full backup in {asked.Name}.");

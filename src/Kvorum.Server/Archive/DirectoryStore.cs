@@ -19,7 +19,10 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public bool Exists(string name, CancellationToken cancel) => File.Exists(At(name));
 
-    /// <summary>An empty file needs no permission: release 0.3 leaves such a request, perhaps as root.</summary>
+    /// <summary>
+    /// Opens a file for reading. An empty file is not actually opened, because release 0.3 leaves an empty backup
+    /// request that only root may be able to read.
+    /// </summary>
     public Stream Open(string name, CancellationToken cancel) => Attempt<Stream>(() =>
         !Exists(name, cancel) ? throw new FileNotFoundException($"{name} is missing.")
         : new FileInfo(At(name)).Length == 0 ? new MemoryStream()
@@ -39,7 +42,7 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         {
             Copy(content, unfinished, cancel);
 
-            // The node may run as another user than the command that makes a request.
+            // Backup requests are world-readable, because the node may run as a different user than the requester.
             var forAll = name == BackupRequest.FileName ? UnixFileMode.GroupRead | UnixFileMode.OtherRead : 0;
             Grant(unfinished, forAll | (IsShared(folder) ? UnixFileMode.GroupRead | UnixFileMode.GroupWrite : 0));
             _disk.Rename(unfinished, path);
@@ -113,7 +116,10 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         && mode.HasFlag(UnixFileMode.GroupWrite)
         && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
 
-    /// <summary>Adds what the umask has removed. Some mounts have no modes, and followers report a real lack.</summary>
+    /// <summary>
+    /// Adds permissions that the umask removed. Errors are ignored: some mounts have no file modes, and followers
+    /// report any access that is really missing.
+    /// </summary>
     private static void Grant(string path, UnixFileMode rights)
     {
         try

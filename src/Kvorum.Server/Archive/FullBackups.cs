@@ -5,17 +5,23 @@ namespace Kvorum.Server.Archive;
 /// <summary>Keeps the leader's timeline restorable: checks its files, adds full backups, and prunes.</summary>
 internal sealed class FullBackups(ArchiveTarget target)
 {
-    /// <summary>A full backup follows once the log since the last exceeds this and four times its size.</summary>
+    /// <summary>
+    /// A full backup is due when the previous one and the log after it together exceed both this size and five times
+    /// that backup's size.
+    /// </summary>
     private const long LogBytesMin = 256 << 20;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PruneIntervalMax = TimeSpan.FromMinutes(10);
 
-    /// <summary>An audit lists every group since the last full backup, and buckets charge for each listing.</summary>
+    /// <summary>
+    /// The time between audits, per log folder. An audit lists every folder since the last full backup, and object
+    /// stores charge for each listing.
+    /// </summary>
     private static readonly TimeSpan AuditIntervalPerGroup = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AuditIntervalMin = TimeSpan.FromSeconds(45);
 
-    /// <summary>For each step, so that a long deletion does not delay a full backup.</summary>
+    /// <summary>The time limit for pruning in one step, so that it does not delay a full backup.</summary>
     private static readonly TimeSpan PruneTimeMax = TimeSpan.FromSeconds(5);
 
     private readonly IArchiveStore _store = target.Store;
@@ -26,7 +32,7 @@ internal sealed class FullBackups(ArchiveTarget target)
     private long _prunedAt;
     private TimeSpan _auditInterval;
 
-    /// <summary>The last request that needs nothing more from this node.</summary>
+    /// <summary>The last backup request that was found to be done or meant for another cluster.</summary>
     private BackupRequest? _settled;
 
     /// <summary>The full backup from which the newest changes can be restored; null if a new one is needed.</summary>
@@ -67,7 +73,7 @@ internal sealed class FullBackups(ArchiveTarget target)
         }
         finally
         {
-            // Also after a failure: a full archive has room for a backup only once it is pruned.
+            // Prune even after a failure, because a full archive has no space for a backup until then.
             Prune(timeline, isRestorable, cancel);
         }
     }
@@ -100,7 +106,7 @@ internal sealed class FullBackups(ArchiveTarget target)
         }
     }
 
-    /// <returns>Null unless a request for this cluster waits for its backup.</returns>
+    /// <returns>The pending backup request for this cluster; null if there is none.</returns>
     private BackupRequest? OpenRequest(Timeline timeline, CancellationToken cancel)
     {
         var request = BackupRequest.Read(_store, cancel);
@@ -115,13 +121,15 @@ internal sealed class FullBackups(ArchiveTarget target)
             || (Lineage.ReplacedBy(timeline, cancel).TryGetValue(name, out var until)
                 && asked.LastTime(cancel) <= until);
 
-        // All requests of release 0.3 have the same receipt, so it goes once this node may delete.
+        // All requests of release 0.3 share one receipt name, so delete an old receipt if that is now permitted.
         var receipt = $"{timeline.Name}/{request.Receipt}";
         _settled = isOurs && (!_store.Exists(receipt, cancel) || target.TryDelete(receipt, cancel)) ? null : request;
         return _settled is null ? request : null;
     }
 
-    /// <summary>A failure stays in the status, and is retried after the next interval.</summary>
+    /// <summary>
+    /// Deletes expired files if pruning is due. A failure is shown in the status and retried after the next interval.
+    /// </summary>
     private void Prune(Timeline timeline, bool isRestorable, CancellationToken cancel)
     {
         var (now, began) = (target.RetentionClock.Read(), target.Time.GetTimestamp());
@@ -159,8 +167,9 @@ internal sealed class FullBackups(ArchiveTarget target)
     }
 
     /// <summary>
-    /// An idle store needs full backups too, because a bucket's lifecycle rule deletes by age. A restore relies on one
-    /// after the clock has gone back by a day, but only after a change: at one index, the later date stays the newest.
+    /// Whether a full backup is due. An idle store needs them too, because a bucket's lifecycle rules delete by age.
+    /// Restores also need one after the clock goes back by a day. That one waits for a new entry, because among backups
+    /// of the same index the later timestamp counts as the newest.
     /// </summary>
     private bool IsDue(ArchiveFile newest)
     {
@@ -187,7 +196,8 @@ internal sealed class FullBackups(ArchiveTarget target)
 
     private ArchiveFile Take(Timeline timeline, CancellationToken cancel)
     {
-        target.CatchUp(cancel); // It fails under the CORRUPT alarm: such a state must not displace a good one.
+        // This fails under the CORRUPT alarm, so that corrupt state cannot replace a good backup.
+        target.CatchUp(cancel);
         using var capture = target.Node.CaptureAsync(cancel).GetAwaiter().GetResult();
         var (state, now) = (capture.State, target.Now);
         var file = new ArchiveFile(

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The timeline that this node last wrote or read, kept in its data directory. After a restart it tells an archive
-/// that is not mounted from one that is new. Thread-safe.
+/// Stores in the data directory which timeline this node last wrote or read. After a restart, this distinguishes an
+/// unmounted archive from a new one. Thread-safe.
 /// </summary>
 internal sealed class LastTimeline(string dataPath, string location)
 {
@@ -38,7 +38,7 @@ internal sealed class LastTimeline(string dataPath, string location)
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // A full data disk has its own finding, and must not stop the archive.
+                // A full data disk is reported elsewhere, and must not stop archiving.
             }
         }
     }

@@ -3,18 +3,21 @@ using System.Globalization;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The empty files in a timeline's own folder, which say where its cluster runs and which timelines it may delete
-/// (docs/formats.md, "Archive"). Only their names count, so they can be read without the timeline's key.
+/// Manages a timeline's marker files, which record its members' addresses and the timelines it replaces and may delete
+/// (docs/formats.md, "Archive"). They are empty and only their names matter, so reading them needs no encryption key.
 /// </summary>
 internal static class Lineage
 {
     private const string MemberPrefix = "member_";
     private const string ReplacesPrefix = "replaces_";
 
-    /// <summary>Stands for a time: the other timeline is this cluster's own, whenever it was written.</summary>
+    /// <summary>Replaces the timestamp in a marker's name when this same cluster wrote the replaced timeline.</summary>
     private const string Own = "own";
 
-    /// <summary>A loopback URL is another address on every machine.</summary>
+    /// <summary>
+    /// Returns the marker name for a peer URL. A loopback URL is combined with the machine name, because it is not
+    /// unique.
+    /// </summary>
     public static string MarkerOf(Uri peerUrl)
     {
         var machine = OptionCheck.IsLoopback(peerUrl) ? $" {Environment.MachineName}" : "";
@@ -34,14 +37,14 @@ internal static class Lineage
             timeline.Mark(added, cancel);
         }
 
-        // Another cluster may get the address of a former member.
+        // Delete the markers of former members, because another cluster may reuse their addresses.
         foreach (var removed in recorded.Except(members))
         {
             target.TryDelete($"{timeline.Name}/{removed}", cancel);
         }
     }
 
-    /// <summary>Records what a timeline replaces, when a leader opens it.</summary>
+    /// <summary>Records which timelines this one replaces. Called when a leader opens it.</summary>
     /// <param name="others">The other timelines of the archive.</param>
     /// <param name="isNew">Nothing has been written to the timeline yet.</param>
     public static void RecordReplaced(
@@ -66,10 +69,10 @@ internal static class Lineage
         }
     }
 
-    /// <summary>The timelines that one replaces, directly or not.</summary>
+    /// <summary>Returns the timelines that the given one replaces, directly or indirectly.</summary>
     /// <returns>
     /// For each name, the time of its last file when it was replaced, or <see cref="long.MaxValue"/> if the same
-    /// cluster wrote it. A later file shows that its cluster lived on.
+    /// cluster wrote it. A file after that time shows that its cluster kept running.
     /// </returns>
     public static Dictionary<string, long> ReplacedBy(Timeline timeline, CancellationToken cancel)
     {

@@ -10,7 +10,7 @@ internal sealed class LogShipper(ArchiveTarget target)
 {
     private const long SegmentBytes = 16 << 20;
 
-    /// <summary>One page of an S3 listing.</summary>
+    /// <summary>The number of files per log folder, which matches one page of an S3 listing.</summary>
     private const int FilesPerGroup = 1_000;
 
     private static readonly TimeSpan HeartbeatInterval = ArchiveSettings.IntervalMax;
@@ -19,7 +19,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     /// <summary>A timeline that gets no file for this long has no writer.</summary>
     private static readonly TimeSpan SilenceMax = HeartbeatInterval + TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a stopping leader waits for a quorum to confirm its last time mark.</summary>
+    /// <summary>How long a stopping leader waits for a quorum before it gives up on its final heartbeat file.</summary>
     private static readonly TimeSpan LastBeatMax = TimeSpan.FromSeconds(1);
 
     private readonly IArchiveStore _store = target.Store;
@@ -29,7 +29,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     private ulong _term;
     private Timeline? _timeline;
 
-    /// <summary>The last file; null if the archive must be surveyed first.</summary>
+    /// <summary>The newest file; null until the archive has been listed.</summary>
     private ArchiveFile? _tip;
     private int _filesInGroup;
     private long _writtenAt;
@@ -50,7 +50,8 @@ internal sealed class LogShipper(ArchiveTarget target)
         if (status.Term != _term || _tip is null || _progress.Current.Timeline is null
             || (hasWork && !_store.Exists(_tip.Name, cancel)))
         {
-            // A mount that has dropped looks like an empty archive, and its return like lost files.
+            // Find the position again. A lost mount looks like an empty archive, and when it returns, recent files seem
+            // to be missing.
             (_term, _tip) = (status.Term, null);
             _progress.Reset(null);
             (_tip, hasWork) = (Resume(cancel), true);
@@ -69,7 +70,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             : TimeSpan.FromTicks(Math.Clamp(untilBeat.Ticks, PauseMin.Ticks, target.Settings.Interval.Ticks));
     }
 
-    /// <summary>Archives what is waiting, so that every moment before this call can be restored.</summary>
+    /// <summary>Archives all pending entries, so that any point in time before this call can be restored.</summary>
     public void Stop(CancellationToken cancel)
     {
         if (_tip is null || !_store.Exists(_tip.Name, cancel))
@@ -84,7 +85,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             limit.CancelAfter(LastBeatMax);
             Beat(_tip, limit.Token);
 
-            // An entry that was applied meanwhile prevents the time mark, and its own time serves instead.
+            // If an entry was applied meanwhile, no heartbeat was written. Shipping that entry records the time
+            // instead.
             ShipAll(cancel);
         }
     }
@@ -98,12 +100,14 @@ internal sealed class LogShipper(ArchiveTarget target)
             cancel.ThrowIfCancellationRequested();
             if (_tip == tip)
             {
-                cancel.WaitHandle.WaitOne(PauseMin); // This node's disk does not have them yet.
+                cancel.WaitHandle.WaitOne(PauseMin); // The entries are not on this node's disk yet.
             }
         }
     }
 
-    /// <summary>Ships what this node committed as the leader, in case no other follows it.</summary>
+    /// <summary>
+    /// After losing leadership, ships the entries that this node committed as leader, in case no new leader is elected.
+    /// </summary>
     private void Finish(CancellationToken cancel)
     {
         try
@@ -128,7 +132,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             .Select(timeline => (Timeline: timeline, Tip: timeline.Tip(cancel)))
             .Where(one => one.Tip is not null).OrderByDescending(one => one.Tip?.File.Last).ToList();
 
-        // After the listing: whatever an earlier leader of this cluster archived is then applied here.
+        // Catch up after listing, so that this node has applied everything that an earlier leader archived.
         target.CatchUp(cancel);
         var own = tips.Find(one =>
             one.Tip is { } tip && IsOwn(tip.File, cancel) && !IsWrittenElsewhere(one.Timeline, tip.File, cancel));
@@ -136,7 +140,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             own.Tip?.File.Time ?? tips.Max(one => one.Tip?.File.Time)
             ?? (all is [.., var former] ? former.Tip(cancel)?.File.Time : null) ?? target.Now);
 
-        // A folder that is there but unusable keeps its files, and is not continued.
+        // An existing but unusable timeline is left untouched, and another is used.
         var timeline = _timeline = own.Tip is not null ? own.Timeline
             : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
             : Timeline.Create(_store, cluster, target.Now);
@@ -159,8 +163,10 @@ internal sealed class LogShipper(ArchiveTarget target)
         return file;
     }
 
-    /// <summary>Writes a timeline's first file, and warns if the cluster seems to have had another.</summary>
-    /// <param name="unusable">The timelines with this cluster's id.</param>
+    /// <summary>
+    /// Writes a timeline's first file, and warns if the cluster seems to have had an earlier timeline.
+    /// </summary>
+    /// <param name="unusable">Timelines that have this cluster's id but cannot be continued.</param>
     private ArchiveFile Begin(Timeline timeline, string[] unusable, CancellationToken cancel)
     {
         var last = LastOwnMark();
@@ -186,7 +192,10 @@ internal sealed class LogShipper(ArchiveTarget target)
         return file;
     }
 
-    /// <summary>A restored, recreated or rolled back cluster can have the same id and other entries.</summary>
+    /// <summary>
+    /// Whether a file belongs to this cluster's history. The cluster id is not enough: a restored, recreated or
+    /// rolled-back cluster can have the same id and different entries.
+    /// </summary>
     private bool IsOwn(ArchiveFile tip, CancellationToken cancel)
     {
         try
@@ -200,7 +209,10 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
     }
 
-    /// <summary>A node at a new address has moved, or runs on a copy of a disk whose owner still writes.</summary>
+    /// <summary>
+    /// Whether another running cluster writes the timeline. This is checked only if it lacks this node's address: the
+    /// node has either moved, or runs on a copy of a disk that is still in use.
+    /// </summary>
     private bool IsWrittenElsewhere(Timeline timeline, ArchiveFile tip, CancellationToken cancel)
     {
         if (Lineage.MembersOf(timeline, cancel) is var members && (members is [] || members.Contains(target.OwnMarker)))
@@ -208,7 +220,7 @@ internal sealed class LogShipper(ArchiveTarget target)
             return false;
         }
 
-        // This cluster's former leader may still add its last file, but only a running cluster adds another.
+        // One new file may be the former leader's last. Only a running cluster adds a second.
         return NextTip() is var next && next != tip && NextTip() != next;
 
         ArchiveFile? NextTip()
@@ -234,7 +246,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             return waiting.Length > marks.Length;
         }
 
-        // A leader may apply entries before its own disk has them.
+        // Entries could not be read. Either they were truncated, which is a gap, or the leader applied them before its
+        // own disk had them.
         if (read < node.Status.LogStartIndex)
         {
             end = LastOwnMark();

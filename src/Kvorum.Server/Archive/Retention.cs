@@ -2,15 +2,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>Deletes the files that no retained moment needs. An interrupted run leaves a valid archive.</summary>
+/// <summary>
+/// Deletes the files that are not needed to restore the retention period. An interrupted run leaves a valid archive.
+/// </summary>
 /// <param name="now">Unix milliseconds.</param>
 /// <param name="hasTime">Asked after each deletion; false ends the run, and the next one continues it.</param>
 internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, ILogger logger, CancellationToken cancel)
 {
-    /// <summary>A source that still runs has added a file by then.</summary>
+    /// <summary>The time within which a replaced cluster would have added a file if it were still running.</summary>
     private const long SourceSilenceMillisecondsMax = 60_000;
 
-    /// <summary>No write takes this long.</summary>
+    /// <summary>The age at which an unfinished file counts as abandoned. No write takes this long.</summary>
     private static readonly TimeSpan UnfinishedAge = TimeSpan.FromDays(1);
 
     /// <summary>The oldest moment to retain.</summary>
@@ -74,8 +76,8 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     }
 
     /// <summary>
-    /// Separate installations can have equal addresses. If a replaced timeline has lived on, this cluster is a copy,
-    /// and that one's older timelines are not its own either.
+    /// Returns the replaced timelines that may be deleted. Separate installations can have equal addresses, so if a
+    /// replaced timeline has kept growing, this cluster is only a copy and may delete none of them.
     /// </summary>
     private Dictionary<string, long> ReplacedBy(Timeline current)
     {
@@ -106,7 +108,9 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
         }
     }
 
-    /// <summary>Full backups go first, so that what remains of their log is not mistaken for a broken period.</summary>
+    /// <summary>
+    /// Deletes the old files. Full backups go first, so that a partly deleted log is not mistaken for a broken period.
+    /// </summary>
     private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld, Action<ArchiveFile> onDeleted)
     {
         foreach (var folder in timeline.Groups(cancel).Prepend(timeline.FullFolder))
@@ -144,7 +148,7 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
         }
         catch (DeleteRefusedException)
         {
-            // A bucket has separate permissions for this, so files may still be deleted.
+            // Buckets have a separate permission for removing unfinished uploads, so deleting files may still work.
         }
     }
 }

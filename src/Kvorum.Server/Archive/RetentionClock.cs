@@ -14,7 +14,9 @@ internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
 
     private long Expected => _trusted + (long)time.GetElapsedTime(_trustedAt).TotalMilliseconds;
 
-    /// <summary>A node may have started with a wrong clock, so a leader counts on from the newest file.</summary>
+    /// <summary>
+    /// Moves the clock back to the time of the newest archive file, in case this node started with a wrong clock.
+    /// </summary>
     public void ContinueFrom(long fileTime)
     {
         lock (_lock)

@@ -4,14 +4,14 @@ using Kvorum.Server.Etcd.Snapshots;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Holds a file until it is uploaded: its tail in memory, and the rest on the data disk. So a slow archive keeps
-/// neither memory nor a view of the engine.
+/// Buffers a file until it is uploaded: its tail in memory, and the rest on the data disk. A slow archive therefore
+/// pins neither much memory nor an engine view.
 /// </summary>
 internal sealed class Spool(ServerOptions options) : Stream
 {
     private const int MemoryBytes = 2 << 20;
 
-    /// <summary>What a spool leaves free on the disk, in log segments.</summary>
+    /// <summary>The disk space that a spool must leave free, in log segments.</summary>
     private const int ReservedSegments = 2;
 
     private byte[] _tail = ArrayPool<byte>.Shared.Rent(MemoryBytes);

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>Moments that can all be restored: a full backup and the unbroken log after it.</summary>
+/// <summary>A span of time in which any point can be restored: a full backup and the unbroken log after it.</summary>
 /// <param name="Fulls">Oldest first; at least one.</param>
 /// <param name="End">The last file.</param>
 internal sealed record Period(Timeline Timeline, IReadOnlyList<ArchiveFile> Fulls, ArchiveFile End, long Bytes)
@@ -18,16 +18,16 @@ internal sealed record Period(Timeline Timeline, IReadOnlyList<ArchiveFile> Full
 /// <param name="NextLog">The first log or gap file after the break; null if only full backups follow.</param>
 internal sealed record Break(ArchiveFile Before, ArchiveFile? NextLog)
 {
-    /// <summary>The cluster has not archived the changes, or could not. Otherwise files have disappeared.</summary>
+    /// <summary>True if the changes were never archived; false if archived files have disappeared.</summary>
     public bool IsGap => NextLog is null || (NextLog.Kind is ArchiveFileKind.Gap && NextLog.After <= Before.Last);
 }
 
-/// <summary>What the names of a timeline's files say.</summary>
+/// <summary>The restorable periods and breaks of a timeline, derived from its file names.</summary>
 /// <param name="Last">The newest file, which may be beyond all periods; null if there is none.</param>
 internal sealed record Survey(
     Timeline Timeline, IReadOnlyList<Period> Periods, IReadOnlyList<Break> Breaks, ArchiveFile? Last)
 {
-    /// <summary>How many folders of the log had files for the survey.</summary>
+    /// <summary>The number of log folders in which the survey found files.</summary>
     public int Groups { get; init; }
 
     /// <summary>Whether the newest changes can be restored.</summary>
@@ -43,11 +43,11 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
         store, $"{ArchiveFile.TimeText(now)}-{clusterId:x16}-{RandomNumberGenerator.GetHexString(6, lowercase: true)}",
         clusterId, now);
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>Lists the archive's timelines, oldest first.</summary>
     public static IReadOnlyList<Timeline> All(IArchiveStore store, CancellationToken cancel) =>
         [.. store.ListFolders("", cancel).Select(name => Parse(store, name)).OfType<Timeline>()];
 
-    /// <returns>Null for a name that no timeline has.</returns>
+    /// <returns>Null if this is not a valid timeline name.</returns>
     public static Timeline? Parse(IArchiveStore store, string name) =>
         name.Split('-') is [var time, { Length: 16 } cluster, { Length: 6 }]
         && ArchiveFile.ParseTime(time) is { } created

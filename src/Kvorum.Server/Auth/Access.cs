@@ -7,8 +7,8 @@ internal enum Access
     Open,
 
     /// <summary>
-    /// The same as <see cref="User"/>, for status that holds no keys. An operator needs it to recover, so a node that
-    /// does not know the current rules serves it by those in its log.
+    /// Like <see cref="User"/>, for status that contains no keys. Operators need it for recovery, so a node that cannot
+    /// confirm the current users and roles checks against those in its own log.
     /// </summary>
     Status,
 

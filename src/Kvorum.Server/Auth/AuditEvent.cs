@@ -15,7 +15,7 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
     /// <summary>The longest form of one byte in JSON is \u0001.</summary>
     private const int EscapedBytesMax = 6;
 
-    /// <summary>Field names, numbers, the time, the address and the result.</summary>
+    /// <summary>An upper bound for a line's fixed parts: field names, numbers, time, address and result.</summary>
     private const int FixedBytesMax = 384;
 
     private const int OperationBytesMax = 96;
@@ -74,7 +74,8 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
                 WriteText(json, "access", JsonNamingPolicy.KebabCaseLower.ConvertName($"{access}"));
                 break;
             case Txn txn:
-                // A refused client must not choose the size of the line.
+                // Log only a few operations of a denied request, so that an unauthorized client cannot produce long
+                // lines.
                 json.WriteStartArray("operations");
                 foreach (var operation in Flatten(txn).Take(IsRefusal ? 4 : int.MaxValue))
                 {

@@ -7,16 +7,21 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Appends JSON lines to a file in the background. A change reserves room before it is proposed, so its line is never
-/// dropped; other events that do not fit are counted in a later line. Lines that cannot be written stay queued. The
-/// file is reopened for each batch, so it can be rotated by renaming.
+/// Appends JSON lines to a file in the background. A change reserves buffer space before it is proposed, so its line is
+/// never dropped. Other events are dropped if they do not fit, and counted in a later line. Lines that cannot be
+/// written stay queued. The file is reopened for each batch, so it can be rotated by renaming.
 /// </summary>
 internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, TimeProvider time)
 {
-    /// <summary>For queued lines and reservations. One reservation may exceed it, or it could never be made.</summary>
+    /// <summary>
+    /// The limit for queued lines and reservations. The last reservation may exceed it, so that even a very large one
+    /// can succeed.
+    /// </summary>
     public const int PendingBytesMax = 16 << 20;
 
-    /// <summary>Refusals and logins need no permission, so they must not crowd out changes.</summary>
+    /// <summary>
+    /// Anyone can cause denials and logins, so their events have lower limits and cannot crowd out changes.
+    /// </summary>
     private const int QueuedBytesMaxForRefusals = 512 << 10;
 
     private const int QueuedBytesMaxForOthers = 4 << 20;
@@ -31,7 +36,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     private readonly Lock _fileLock = new();
     private ArrayBufferWriter<byte> _queued = new();
 
-    /// <summary>The batch that is being written, or could not be. Guarded by the file's lock.</summary>
+    /// <summary>The batch that is being written or whose write failed. Guarded by <see cref="_fileLock"/>.</summary>
     private ArrayBufferWriter<byte>? _unwritten;
 
     /// <summary>Set while a flush is scheduled; completes when that has ended.</summary>
@@ -54,10 +59,14 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         return log?.TryAppend([]) is { } problem ? throw new ArgumentException($"--audit-log: {problem}") : log;
     }
 
-    /// <summary>Reserves room for a change's line, until it is recorded or released.</summary>
-    /// <param name="needsFile">Refuse also while the file cannot be written.</param>
+    /// <summary>
+    /// Reserves buffer space for a change's line, until the line is recorded or the space is released.
+    /// </summary>
+    /// <param name="needsFile">Whether to fail also while the file cannot be written.</param>
     /// <returns>The bytes reserved.</returns>
-    /// <exception cref="OverloadedException">There is no room.</exception>
+    /// <exception cref="OverloadedException">
+    /// The queue is full, or the file is needed and cannot be written.
+    /// </exception>
     public long Reserve(AuditEvent change, bool needsFile)
     {
         var bytes = change.LineBytesMax;
@@ -137,7 +146,9 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         }
     }
 
-    /// <summary>From now on, lines that the file does not take go to the node's log.</summary>
+    /// <summary>
+    /// Flushes for shutdown. From now on, lines that cannot be written to the file go to the node's log.
+    /// </summary>
     public void Close()
     {
         _isClosed = true;
@@ -147,7 +158,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     public void Flush()
     {
         using var writing = _fileLock.EnterScope();
-        var isWritable = TryWriteBatch(); // One that failed comes first.
+        var isWritable = TryWriteBatch(); // Retry a failed batch first.
         TaskCompletionSource? flushed;
         lock (_lock)
         {
@@ -223,13 +234,13 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
             }
             catch (Exception) when (file.CanSeek && file.Length > length)
             {
-                file.SetLength(length); // A full disk took a part, which the next attempt would repeat.
+                file.SetLength(length); // Undo a partial write to a full disk, or the retry would duplicate it.
                 throw;
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException)
         {
-            return e.Message; // The last is how .NET reports a file size limit (EFBIG).
+            return e.Message; // .NET reports a file size limit (EFBIG) as ArgumentOutOfRangeException.
         }
     }
 }

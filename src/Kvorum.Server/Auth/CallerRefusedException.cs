@@ -15,7 +15,7 @@ internal enum Refusal
     PermissionDenied,
     TooManyLogins,
 
-    /// <summary>Authentication is off, and the node serves nobody without it.</summary>
+    /// <summary>The node is configured to require authentication, but authentication is not enabled.</summary>
     AuthRequired,
 }
 

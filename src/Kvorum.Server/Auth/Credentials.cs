@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
-/// <summary>What a request presents. Not a record, whose text would show the secret.</summary>
+/// <summary>
+/// The credentials of a request. This is not a record, because a record's ToString would reveal the secret.
+/// </summary>
 internal readonly struct Credentials(string? header, string? commonName)
 {
     public const int LengthMax = 4_096;
@@ -14,10 +16,10 @@ internal readonly struct Credentials(string? header, string? commonName)
     /// <summary>A token, with or without its scheme, or Basic credentials.</summary>
     public string? Header { get; } = header;
 
-    /// <summary>Of a verified client certificate. It counts only without a header.</summary>
+    /// <summary>The common name of a verified client certificate. It is used only if there is no header.</summary>
     public string? CommonName { get; } = commonName;
 
-    /// <summary>The caller is the embedding application, and names no user.</summary>
+    /// <summary>Whether the caller is the embedding application and supplied no credentials.</summary>
     public bool IsApplication { get; private init; }
 
     public bool IsBasic => Header.AsSpan().StartsWith(BasicPrefix, StringComparison.OrdinalIgnoreCase);
@@ -34,7 +36,7 @@ internal readonly struct Credentials(string? header, string? commonName)
             : isGateway ? GatewayToken(headers)
             : null;
 
-        // A browser presents its certificate for other sites' pages too.
+        // Ignore the certificate on cross-origin requests, because a browser also presents it for other sites' pages.
         var usesCertificate = header is null && trustsCertificate && !isGateway
             && headers["Sec-Fetch-Site"] is not ["cross-site" or "same-site"];
         return new Credentials(header, usesCertificate ? http.Features.Get<VerifiedClient>()?.CommonName : null)
@@ -43,7 +45,9 @@ internal readonly struct Credentials(string? header, string? commonName)
         };
     }
 
-    /// <summary>RFC 7617, in UTF-8. Malformed credentials give an empty name, which no user has.</summary>
+    /// <summary>
+    /// Decodes Basic credentials (RFC 7617) as UTF-8. Malformed ones give an empty name, which matches no user.
+    /// </summary>
     public (string Name, string Password) DecodeBasic()
     {
         Span<byte> bytes = stackalloc byte[LengthMax];
@@ -53,7 +57,10 @@ internal readonly struct Credentials(string? header, string? commonName)
                 : ("", "");
     }
 
-    /// <summary>A browser's WebSocket can send a token only as a subprotocol.</summary>
+    /// <summary>
+    /// Reads a JSON gateway token from its header, or from the WebSocket subprotocol, which is a browser's only way to
+    /// send it.
+    /// </summary>
     private static string? GatewayToken(IHeaderDictionary headers) =>
         headers["Grpc-Metadata-Token"] is [{ Length: > 0 } token, ..] ? token
         : headers.GetCommaSeparatedValues("Sec-WebSocket-Protocol") is [Bearer, var offered] ? offered

@@ -17,11 +17,13 @@ internal sealed class HashQueue
     private readonly int[] _waitingInLane = new int[Lanes];
     private int _waiting;
 
-    /// <summary>An idle lane always has room.</summary>
+    /// <summary>
+    /// Whether the source's lane is full. An empty lane accepts a request even when the total limit is reached.
+    /// </summary>
     private bool IsFull(uint source) => Volatile.Read(ref _waitingInLane[source % Lanes])
         >= (Volatile.Read(ref _waiting) < WaitingMax ? WaitingPerLaneMax : 1);
 
-    /// <exception cref="CallerRefusedException">Too many are waiting.</exception>
+    /// <exception cref="CallerRefusedException">Too many requests are waiting.</exception>
     public async Task<T> RunAsync<T>(uint source, Func<T> hash)
     {
         var lane = IsFull(source) ? throw new CallerRefusedException(Refusal.TooManyLogins) : source % Lanes;

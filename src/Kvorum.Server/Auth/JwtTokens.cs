@@ -17,7 +17,10 @@ internal sealed partial class JwtTokens(
 {
     private const int KeyBytesMax = 64 << 10;
 
-    /// <summary>Optional, because etcd, earlier releases and other issuers do not set it.</summary>
+    /// <summary>
+    /// The claim that holds <see cref="CredentialOf"/>. It is optional, because etcd, earlier releases and other
+    /// issuers do not set it.
+    /// </summary>
     private const string CredentialClaim = "kvorum_credential";
 
     private readonly JsonWebTokenHandler _handler = new() { SetDefaultTimesOnTokenCreation = false };
@@ -44,10 +47,12 @@ internal sealed partial class JwtTokens(
             ? null
             : Parse(setting.Split(',', StringSplitOptions.TrimEntries), time);
 
-    /// <summary>A method of its own, so that a node with simple tokens never loads the library.</summary>
+    /// <summary>
+    /// Parses the JWT options. This is a separate method so that a node with simple tokens never loads the JWT library.
+    /// </summary>
     private static JwtTokens Parse(string[] parts, TimeProvider time)
     {
-        // The value is not shown: the flag's name invites passing a token.
+        // The error omits the value, because users may pass a real token to --auth-token by mistake.
         Require(parts[0].Equals("jwt", StringComparison.OrdinalIgnoreCase), "simple or jwt,OPTIONS", "another type");
         var values = new Dictionary<string, string>();
         foreach (var pair in parts.Skip(1).Select(part => part.Split('=', 2, StringSplitOptions.TrimEntries)))
@@ -116,11 +121,13 @@ internal sealed partial class JwtTokens(
                 : null;
     }
 
-    /// <summary>No extension is understood (RFC 7515 §4.1.11), and an audience must fit (RFC 7519 §4.1.3).</summary>
+    /// <summary>
+    /// Rejects tokens with critical extensions (RFC 7515 §4.1.11) or for another audience (RFC 7519 §4.1.3).
+    /// </summary>
     private static bool IsMeantForThisServer(JsonWebToken token) => !token.TryGetHeaderValue("crit", out object? _)
         && (!token.TryGetPayloadValue("aud", out object? _) || token.Audiences.Any(name => name is "kvorum" or "etcd"));
 
-    /// <summary>The error omits the path, which may be a secret that was given instead of its file.</summary>
+    /// <summary>Reads a key file. Errors omit the path, in case the user passed the secret itself.</summary>
     private static byte[] ReadKeyFile(string path)
     {
         try

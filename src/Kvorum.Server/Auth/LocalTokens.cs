@@ -6,8 +6,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Tokens for logins without a quorum, which cannot be replicated. One is valid in this process only, until it expires
-/// or the user's password changes, so it grants no more than the password itself does here.
+/// Issues unreplicated tokens for logins while there is no quorum. Such a token is valid only in this process, until it
+/// expires or the user's password changes, so it grants no more than the password does.
 /// </summary>
 internal sealed class LocalTokens(TimeSpan lifetime, TimeProvider time)
 {

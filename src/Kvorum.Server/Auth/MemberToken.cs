@@ -22,7 +22,8 @@ internal sealed class MemberToken(Func<AuthState> state, TimeProvider time) : De
     protected override Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        // A node that has missed the enabling would pass the response on to anybody.
+        // Send the token only if authentication is on here. A node that missed its enabling would relay the response to
+        // unauthenticated callers.
         if (state() is { IsEnabled: true } current && current.MemberSecret != 0
             && !request.Headers.Contains("Authorization"))
         {

@@ -10,13 +10,16 @@ namespace Kvorum.Server;
 /// <summary>Hashes and verifies passwords, remembers correct ones, and slows down guessing.</summary>
 internal sealed partial class Passwords(int cost, TimeProvider time)
 {
-    /// <summary>bcrypt ignores the rest.</summary>
+    /// <summary>The maximum password length; bcrypt ignores any further bytes.</summary>
     public const int BytesMax = 72;
 
-    /// <summary>About 100 bytes each.</summary>
+    /// <summary>The maximum number of cached checks, of about 100 bytes each.</summary>
     private const int RememberedMax = 16_384;
 
-    /// <summary>Unknown names get as many again, so that inventing names cannot fill those of real users.</summary>
+    /// <summary>
+    /// The number of rate-limit buckets for real users. Unknown names have a separate set, so that invented names
+    /// cannot lock out real users.
+    /// </summary>
     private const int Buckets = 4_096;
 
     // A leaky bucket per address and user name: ten failures at once, then two per second.
@@ -57,7 +60,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
             HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{hash}:{name.Length}:{name}{password}")));
         lock (_lock)
         {
-            // Before the lookup: otherwise a refusal would show, at no cost, that a guess is wrong.
+            // Rate-limit before the cache lookup. Otherwise only wrong guesses would be rejected, which would reveal
+            // them for free.
             var now = time.GetElapsedTime(_createdAt);
             var level = _bucketsEmptyAt[bucket] > now ? _bucketsEmptyAt[bucket] - now : TimeSpan.Zero;
             if (level > Allowance + DelayMax)
@@ -72,7 +76,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
                     _checks.Clear();
                 }
 
-                _bucketsEmptyAt[bucket] = now + level + FailureCost; // In advance, so that parallel guesses count.
+                // Charge for a failure in advance, so that parallel guesses count.
+                _bucketsEmptyAt[bucket] = now + level + FailureCost;
                 _checks[id] = check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
             }
 

@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>An authenticated caller, shared by the requests that present the same token. Thread-safe.</summary>
-/// <param name="digest">Of a simple token; 0 for other credentials.</param>
+/// <param name="digest">The digest of a simple token; 0 for other credentials.</param>
 internal sealed class Principal(AuthIdentity identity, UInt128 digest = default, long expiresAt = long.MaxValue)
 {
     private volatile Resolution _last = new(null, null, expiresAt, IsRevoked: false);
@@ -18,13 +18,18 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
 
     public UInt128 Digest { get; } = digest;
 
-    /// <summary>Whether a user of the identity's name is the one whom a JWT was issued to; null if any is.</summary>
+    /// <summary>
+    /// For a JWT, checks that a user is the one it was issued to and not just of the same name; null if the name is
+    /// enough.
+    /// </summary>
     public Predicate<AuthUser>? IsIssuedTo { get; init; }
 
     /// <summary>Unix milliseconds. Expiry stops new requests, but not open streams.</summary>
     public long ExpiresAt => _last.ExpiresAt;
 
-    /// <summary>The in-process client of an embedding application, whose code can read the data anyway.</summary>
+    /// <summary>
+    /// A root principal for an embedding application's in-process client, whose code can read the data anyway.
+    /// </summary>
     public static Principal OfApplication() =>
         new(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (embedded)" };
 
@@ -46,7 +51,7 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
         return last.User;
     }
 
-    /// <summary>True for one caller per interval.</summary>
+    /// <summary>Claims the right to extend the token's lifetime. It succeeds for one caller per interval.</summary>
     public bool TryBeginExtension(long now, long interval) =>
         Volatile.Read(ref _extendAfter) is var after && now >= after
         && Interlocked.CompareExchange(ref _extendAfter, now + interval, after) == after;

@@ -3,7 +3,10 @@ using System.Text;
 
 namespace Kvorum.Server;
 
-/// <summary>Whoever can write the digest of a token into a node's data directory is root there for a minute.</summary>
+/// <summary>
+/// Emergency access: a token whose digest is written into a node's data directory grants root on that node for one
+/// minute.
+/// </summary>
 internal static class RecoveryToken
 {
     public const string Prefix = "recovery.";

@@ -14,12 +14,14 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
 {
     private const int CachedLengthMax = 1_024;
 
-    /// <summary>Expired tokens stay this long, so that a node with a slow clock does not see a logout.</summary>
+    /// <summary>
+    /// How long expired tokens are kept, so that a node with a slow clock does not mistake their removal for a logout.
+    /// </summary>
     private const long ClockSkewMaxMs = 60_000;
 
     private readonly long _ttlMs = (long)options.Auth.TokenTtl.TotalMilliseconds;
 
-    /// <summary>Saves a hash or a signature check per request. At most 4 MiB of tokens.</summary>
+    /// <summary>Caches verified tokens (at most 4 MiB), which saves a hash or signature check per request.</summary>
     private readonly Cached?[] _cache = new Cached?[2_048];
 
     /// <summary>Null unless etcd's Authenticate call issues JWTs.</summary>
@@ -29,7 +31,9 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
 
     private long Now => time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Added to the lifetime, so that a token in use costs at most one log entry in this time.</summary>
+    /// <summary>
+    /// Extra token lifetime, so that a token in use needs at most one log entry per such interval to extend it.
+    /// </summary>
     private long SlackMs => _ttlMs / 10;
 
     /// <returns>Null if the token is not valid in this state.</returns>
@@ -86,7 +90,7 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
         return (result.Status, token);
     }
 
-    /// <summary>Cached principals would keep replaced states in memory.</summary>
+    /// <summary>Empties the cache, whose principals would keep outdated auth states in memory.</summary>
     public void ClearCache() => Array.Clear(_cache);
 
     public Task RevokeAsync(Principal principal, CancellationToken cancel) =>

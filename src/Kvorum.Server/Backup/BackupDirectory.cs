@@ -25,7 +25,9 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
             .Where(incarnation => incarnation != 0).Distinct().Select(incarnation => $"{incarnation:x16}")
         : [];
 
-    /// <summary>Newest first: by revision, because the clock may have been wrong.</summary>
+    /// <summary>
+    /// Lists this node's backups, newest first. They are ordered by revision, because the clock may have been wrong.
+    /// </summary>
     public IEnumerable<BackupFile> List() => !Directory.Exists(settings.Directory)
         ? []
         : Directory.EnumerateFiles(settings.Directory, $"{_prefix}*.db").Select(Parse).OfType<BackupFile>()
@@ -39,7 +41,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
             disk.CreateDirectory(settings.Directory); // An existing one keeps its permissions.
         }
 
-        // Another cluster's backup may have the same name, and an earlier time is also true.
+        // If another cluster's backup has this name, use an earlier time. The backup also holds all writes up to that
+        // time.
         var backup = FileOf(time, snapshot.Revision);
         while (!IsOwn(backup.Name))
         {
@@ -63,7 +66,10 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         return backup;
     }
 
-    /// <summary>Spares higher revisions: they hold data that this node has lost, as after a wiped disk.</summary>
+    /// <summary>
+    /// Deletes surplus backups. Those with a higher revision than the newest are kept, because they hold data that this
+    /// node has lost, such as after a disk wipe.
+    /// </summary>
     public void Prune(BackupFile newest, Action onProgress, Action<string> onDeleted)
     {
         var older = List().Where(file => file.Name != newest.Name && file.Revision <= newest.Revision);
@@ -86,10 +92,15 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
 
     private static long? SizeOf(string path) => new FileInfo(path) is { Exists: true } file ? file.Length : null;
 
-    /// <summary>Releases up to 0.3 recorded no owner.</summary>
+    /// <summary>
+    /// Whether this cluster wrote the backup. One without an owner record (release 0.3 or earlier) counts as its own.
+    /// </summary>
     private bool IsOwn(string name) => Owners.Of(name) is not { } owners || owners.Intersect(Incarnations).Any();
 
-    /// <summary>Leaves room for the log and the next Raft snapshot or engine compaction.</summary>
+    /// <summary>
+    /// Throws if the backup would use space that the data disk needs for the log and the next Raft snapshot or engine
+    /// compaction.
+    /// </summary>
     private void ProtectDataDisk(long remainingBytes)
     {
         var options = context.Options;

@@ -5,10 +5,10 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A record for each of a node's backups, with the data directories that its writer knew (docs/formats.md). Two
-/// clusters with the same settings have the same id and node names, but never the same data directories.
+/// Records which cluster owns each of a node's backups, as the ids of its data directories (docs/formats.md). Two
+/// clusters with the same settings have the same cluster id and node names, but never the same directory ids.
 /// </summary>
-/// <param name="prefix">What the names of the backups begin with: NAME-CLUSTER-.</param>
+/// <param name="prefix">The prefix of the backups' names: NAME-CLUSTER-.</param>
 internal sealed partial class BackupOwners(string directory, string prefix)
 {
     private const string Extension = ".txt";
@@ -16,8 +16,8 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     private readonly string _folder = Path.Combine(directory, $".{prefix}owners");
 
     /// <summary>
-    /// Release 0.4 gave each record its backup's name, so a search for backups found both. This renames those of every
-    /// node, because a former cluster's would stay for ever.
+    /// Renames the owner records of release 0.4, which had their backup's name and so appeared in searches for backups.
+    /// It covers all nodes, because a former cluster's records would otherwise never be renamed.
     /// </summary>
     public static void RenameOldRecords(string directory)
     {
@@ -32,7 +32,7 @@ internal sealed partial class BackupOwners(string directory, string prefix)
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // The folder is another user's, or another node does the same. Either name is read.
+                // The folder belongs to another user, or another node is renaming it too. Readers accept both names.
             }
         }
     }
@@ -55,7 +55,7 @@ internal sealed partial class BackupOwners(string directory, string prefix)
     [GeneratedRegex(@"^\.(.+-[0-9a-f]{16}-)owners$")]
     private static partial Regex FolderName();
 
-    /// <summary>It matches neither *.db nor NAME-*.</summary>
+    /// <summary>The file name of a backup's owner record, chosen to match neither *.db nor NAME-*.</summary>
     private string RecordOf(string backup) => Path.ChangeExtension(backup[prefix.Length..], Extension);
 
     private void RenameOldRecords()

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Takes a backup whenever the last good one is an interval old. No failure reaches the node.</summary>
+/// <summary>
+/// Takes a backup whenever the last good one is older than the interval. Its failures never affect the node.
+/// </summary>
 internal sealed class BackupSchedule(
     ServerContext context, BackupSettings settings, IDisk disk, TimeProvider time, ILogger logger)
 {
@@ -25,7 +27,7 @@ internal sealed class BackupSchedule(
     private long _failures;
     private TimeSpan _backoff = RetryMin;
 
-    /// <summary>Null also for a backup dated in the future, whose age is unknown.</summary>
+    /// <summary>The age of the last backup; null if there is none or it is dated in the future.</summary>
     private TimeSpan? Age => _last is { } last && time.GetUtcNow() - last.Time is { Ticks: >= 0 } age ? age : null;
 
     private TimeSpan UntilDue => settings.Interval - Age is { Ticks: > 0 } left ? left : TimeSpan.Zero;
@@ -95,7 +97,8 @@ internal sealed class BackupSchedule(
                 logger.BackupFailed(problem);
             }
 
-            // Waiting for a quorum is cheap; other attempts may copy the whole store.
+            // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because an attempt may copy
+            // the whole store.
             (_problem, _backoff) = (problem, e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax));
             return Min(_backoff, settings.Interval);
         }

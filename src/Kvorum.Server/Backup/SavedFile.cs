@@ -3,8 +3,8 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A file that appears under its name when it is whole and on the disk, or not at all. Until then it is a locked
-/// temporary file in the same folder, and an older file of that name stays as it is.
+/// Writes a file atomically. The content goes to a locked temporary file in the same directory, which replaces the
+/// target only once it is complete and synced.
 /// </summary>
 internal sealed class SavedFile : IDisposable
 {
@@ -15,7 +15,7 @@ internal sealed class SavedFile : IDisposable
     private readonly string _directory;
     private readonly string _temporaryPath;
 
-    /// <summary>For the sync alone, whose failure <see cref="FileStream"/> can hide.</summary>
+    /// <summary>A second handle, used only to sync, because <see cref="FileStream"/> can hide a failed sync.</summary>
     private readonly IDiskFile _file;
 
     /// <exception cref="IOException">The folder does not exist or cannot be written.</exception>
@@ -35,7 +35,7 @@ internal sealed class SavedFile : IDisposable
         _temporaryPath = Path.Combine(_directory, $"{TemporaryPrefix}{Guid.NewGuid():N}.tmp");
         if (OperatingSystem.IsWindows())
         {
-            // It would inherit the folder's permissions.
+            // Create the file as owner-only, or it would inherit the directory's permissions.
             OwnerOnly.Open(_temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.None).Dispose();
         }
 
@@ -44,7 +44,7 @@ internal sealed class SavedFile : IDisposable
         {
             var share = OperatingSystem.IsWindows() ? FileShare.ReadWrite | FileShare.Delete : FileShare.None;
             Content = new FileStream(_temporaryPath, FileMode.Open, FileAccess.ReadWrite, share, bufferSize: 0);
-            Content.SetLength(1); // Tells other saves that the lock was taken.
+            Content.SetLength(1); // A non-zero length shows RemoveAbandoned that the lock has been taken.
         }
         catch
         {
@@ -72,7 +72,10 @@ internal sealed class SavedFile : IDisposable
         File.Delete(_temporaryPath);
     }
 
-    /// <summary>Removes the files of saves that were killed, whatever their targets: those often hold a date.</summary>
+    /// <summary>
+    /// Deletes the temporary files of killed saves. It does so for any target, because target names often contain a
+    /// date and never recur.
+    /// </summary>
     private static void RemoveAbandoned(string directory)
     {
         var options = new EnumerationOptions { AttributesToSkip = FileAttributes.ReparsePoint };
@@ -88,7 +91,7 @@ internal sealed class SavedFile : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // Its save still runs, or it is another user's.
+                // The file is still being written, or belongs to another user.
             }
         }
     }

@@ -6,8 +6,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// What can be restored, and how: <c>GET /dashboard/backups</c>. It uses only the members' status, so it reads no
-/// archive and needs no quorum.
+/// <c>GET /dashboard/backups</c>: lists the available backups with the commands to restore them. It uses only the
+/// members' status, so it reads no archive and needs no quorum.
 /// </summary>
 internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownReport)
 {
@@ -33,7 +33,7 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         {
             string[] key = keyPath is null ? [] : ["--archive-key-file", keyPath];
 
-            // A former leader knows what it archived last, which matters most when the leader cannot open the archive.
+            // Fall back on what a former leader archived last, in case the current leader cannot open the archive.
             var newest = archive.Newest ?? nodes.Select(one => one.Archive?.Newest)
                 .Where(moment => moment?.Timeline != archive.LostTimeline).MaxBy(moment => moment?.Time);
             ArchiveGap[] gaps =

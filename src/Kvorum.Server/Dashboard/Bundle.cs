@@ -7,8 +7,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// The files of the dashboard, built from <c>web/</c> and part of this assembly. They name each other by relative
-/// paths, so that they work at any prefix.
+/// The dashboard's files, built from <c>web/</c> and embedded in this assembly. They link to each other by relative
+/// paths, so they work under any URL prefix.
 /// </summary>
 internal static class Bundle
 {
@@ -18,7 +18,7 @@ internal static class Bundle
 
     private static readonly FrozenDictionary<string, Asset> Files = Load();
 
-    /// <summary>At the root of a node, one level above the other files.</summary>
+    /// <summary>The index page as served at "/", with its links adjusted to point into /dashboard/.</summary>
     private static readonly Asset RootPage = PageForRoot();
 
     public static IEnumerable<string> Names => Files.Keys;
@@ -37,7 +37,7 @@ internal static class Bundle
     {
         var response = http.Response;
         response.Headers.ETag = file.Tag;
-        response.Headers.CacheControl = "no-cache"; // Kept, and asked about: another version may run tomorrow.
+        response.Headers.CacheControl = "no-cache"; // Browsers must revalidate, because the server may be upgraded.
         if (http.Request.Headers.IfNoneMatch.ToString().Contains(file.Tag, StringComparison.Ordinal))
         {
             response.StatusCode = StatusCodes.Status304NotModified;

@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Follows what happens on every node of the cluster, this one included, and tells the open pages.</summary>
+/// <summary>
+/// Collects the events of all nodes, including this one, and forwards them to the open dashboard pages.
+/// </summary>
 internal sealed class ClusterWatch : IAsyncDisposable
 {
     private readonly ServerContext _context;
@@ -65,7 +67,7 @@ internal sealed class ClusterWatch : IAsyncDisposable
         while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false));
     }
 
-    /// <summary>Members come, go and move while a page is open.</summary>
+    /// <summary>Keeps one event reader per other member as members are added, removed or change address.</summary>
     private async Task FollowMembersAsync(CancellationToken stop)
     {
         var directory = _context.Members;

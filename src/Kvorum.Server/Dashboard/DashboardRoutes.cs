@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>The dashboard: its page, and what it is told.</summary>
+/// <summary>Serves the dashboard's files, event streams and data.</summary>
 internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
 {
     private int _feeds;
@@ -22,7 +22,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         new(Verbs.Read, "/dashboard/info", Access.User, GetInfoAsync),
     ];
 
-    /// <summary>The page, where a browser asks for the root of the node.</summary>
+    /// <summary>Serves the dashboard page to a browser that requests "/".</summary>
     public Task GetPageAsync(HttpContext http)
     {
         Secure(http);
@@ -56,7 +56,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         var given = QueryOptions.Parse(target.Query, QueryFields.After);
         var recording = context.Recording;
 
-        // One that is not there yet is of an earlier process, whose clock was ahead.
+        // A position beyond the newest event comes from an earlier process whose clock was ahead, so ignore it.
         var after = given.After is { } last && last <= recording.Newest
             ? last
             : recording.After(DashboardLimits.BeginSpan);
@@ -78,14 +78,14 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         }
     }
 
-    /// <summary>The events of all nodes, as they happen: the one stream of a page.</summary>
+    /// <summary>Streams the live events of all nodes. Each page opens one such stream.</summary>
     private Task GetStreamAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         return pages.ServeAsync(http);
     }
 
-    /// <summary>Everything recorded, as a file: of this node, or of all that answer.</summary>
+    /// <summary>Sends the recording as a file, either of this node or of all nodes that respond.</summary>
     private async Task GetRecordingAsync(HttpContext http, RequestTarget target, bool isHistory)
     {
         var isOwnOnly = QueryOptions.Parse(target.Query, QueryFields.OwnOnly).IsOwnOnly;
@@ -105,7 +105,9 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         }
     }
 
-    /// <summary>What the page needs to know before it hears anything.</summary>
+    /// <summary>
+    /// Sends the information that the page needs before it receives events, such as the members' URLs.
+    /// </summary>
     private Task GetInfoAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
@@ -123,10 +125,12 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         return JsonResponse.SendAsync(http, info);
     }
 
-    /// <summary>The page loads only this node's files, connects only to members, and cannot be framed.</summary>
+    /// <summary>
+    /// Sets security headers: the page may load only this node's files, connect only to members, and not be framed.
+    /// </summary>
     private void Secure(HttpContext http)
     {
-        // The policy's grammar has no other host characters, and so no IPv6 addresses.
+        // Content-Security-Policy allows only these characters in a host, which excludes IPv6 addresses.
         var members = string.Concat(MemberOrigins.Of(context.Members, http.Request)
             .Where(url => url.Host.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-'))
             .Select(url => $" {url.Scheme}://{url.Authority}"));

@@ -8,13 +8,14 @@ internal static class EventStream
 {
     public const string ContentType = "text/event-stream";
 
-    /// <param name="take">What is new since the last call; whatever it gave before was read.</param>
+    /// <param name="take">Returns the new events. It is called only after the previous ones have been sent.</param>
     public static async Task SendAsync(
         HttpContext http, ServerContext context, Func<IReadOnlyList<byte[]>> take)
     {
         RequestMemory.Of(http).Keep(DashboardLimits.ReaderBytes);
 
-        // Who reads slowly is known by what waits for it: a stream may have little to say for hours.
+        // Disable the minimum data rate, because a stream may be nearly idle for hours. Slow readers are detected by
+        // their backlog.
         if (http.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = null;
@@ -23,7 +24,7 @@ internal static class EventStream
         var response = http.Response;
         response.ContentType = ContentType;
         response.Headers.CacheControl = "no-store";
-        response.Headers["X-Accel-Buffering"] = "no"; // A proxy would keep events back until it has many.
+        response.Headers["X-Accel-Buffering"] = "no"; // Stop proxies from buffering the events.
         if (HttpMethods.IsHead(http.Request.Method))
         {
             return;
@@ -32,7 +33,7 @@ internal static class EventStream
         using var end = CancellationTokenSource.CreateLinkedTokenSource(
             http.RequestAborted, context.Lifetime.Draining, ClientRequest.Of(http).Caller.Revoked);
         using var timer = new PeriodicTimer(DashboardLimits.FlushInterval, context.Time);
-        var quiet = DashboardLimits.QuietMax; // The first comment at once: it carries the headers.
+        var quiet = DashboardLimits.QuietMax; // Start with a keep-alive, which flushes the response headers.
         try
         {
             do

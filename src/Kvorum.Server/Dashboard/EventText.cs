@@ -3,13 +3,13 @@ using System.Text.Json;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Events as they stand in a stream for browsers: "data: ", a line of JSON, an empty line.</summary>
+/// <summary>Formats server-sent events: "data: ", one line of JSON, and an empty line.</summary>
 internal static class EventText
 {
-    /// <summary>A comment, which readers skip: it says that the stream is there.</summary>
+    /// <summary>A keep-alive: an empty comment, which clients ignore.</summary>
     public static readonly byte[] Alive = ":\n\n"u8.ToArray();
 
-    /// <summary>Between two events.</summary>
+    /// <summary>The separator that ends an event.</summary>
     public static ReadOnlySpan<byte> End => "\n\n"u8;
 
     private static ReadOnlySpan<byte> Data => "data: "u8;
@@ -32,7 +32,9 @@ internal static class EventText
         return events;
     }
 
-    /// <summary>An event that no node recorded: this one tells it of another, or of all.</summary>
+    /// <summary>
+    /// Creates an event that is in no recording, such as this node's report about another node or the cluster.
+    /// </summary>
     public static byte[] Of(string node, string kind, DateTimeOffset at, Action<Utf8JsonWriter> write)
     {
         var line = new ArrayBufferWriter<byte>();
@@ -52,8 +54,8 @@ internal static class EventText
         return Of(line.WrittenSpan);
     }
 
-    /// <summary>Whose event the last one is, and its sequence; null when it is none of a node.</summary>
-    /// <param name="events">Whole ones, comments among them.</param>
+    /// <summary>Returns the node name and sequence number of the last event; null if there is no valid one.</summary>
+    /// <param name="events">Complete events, possibly mixed with keep-alives.</param>
     public static (string Node, long Sequence)? LastOf(ReadOnlySpan<byte> events)
     {
         var data = events.LastIndexOf("\ndata: {"u8) + 1;
@@ -88,7 +90,7 @@ internal static class EventText
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {
-            // Whoever wrote this is no node of ours.
+            // Malformed JSON: the sender is not a Kvorum node.
         }
 
         return null;

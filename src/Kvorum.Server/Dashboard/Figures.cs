@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Writes the node's figures into its recording once a second (docs/formats.md, "metrics"): from the same counters as
-/// /metrics. What only rises is told as it stands; a reader makes rates of it.
+/// Writes the node's metrics into its recording once a second (docs/formats.md, "metrics"), from the same counters as
+/// /metrics. Counters are written as totals, from which readers compute rates.
 /// </summary>
 internal sealed class Figures(ServerContext context, StatusSources sources)
 {
@@ -34,7 +34,7 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
         var metrics = context.Metrics;
         if (metrics != _metrics)
         {
-            // A node that was stopped and opened again counts anew.
+            // The node was reopened, so its counters have restarted.
             (_metrics, _writes, _reads, _syncs) = (metrics, null, null, null);
         }
 
@@ -65,7 +65,9 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
         WriteProcessorShare(json);
     }
 
-    /// <summary>Of those since the last time; nothing when there were none.</summary>
+    /// <summary>
+    /// Writes the percentiles of the durations since the previous sample, or nothing if there were none.
+    /// </summary>
     private static DurationCounts WriteDurations(
         Utf8JsonWriter json, ReadOnlySpan<byte> name, DurationHistogram durations, DurationCounts? before)
     {
@@ -82,7 +84,7 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
         return now;
     }
 
-    /// <summary>Of one core; above 1 when several work.</summary>
+    /// <summary>Writes the CPU usage since the previous sample, where 1 is one full core.</summary>
     private void WriteProcessorShare(Utf8JsonWriter json)
     {
         var processor = Environment.CpuUsage.TotalTime;

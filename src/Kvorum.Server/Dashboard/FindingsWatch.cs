@@ -5,18 +5,16 @@ using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>
-/// Looks at every node now and then as 'kvorum doctor' does, and says by the same rules what is wrong and what to do.
-/// </summary>
+/// <summary>Probes every node and diagnoses the cluster by the same rules as 'kvorum doctor'.</summary>
 /// <remarks>
-/// But for one question: whether a node is ready. That takes a read, which would stand in the figures as somebody's.
+/// Unlike that command, it skips the readiness check, whose read would appear in the metrics as client traffic.
 /// </remarks>
 internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownReport)
 {
     private NodeLook[] _before = [];
     private long _lookedAt;
 
-    /// <summary>Looks again; the event that tells it.</summary>
+    /// <summary>Diagnoses the cluster and returns the findings as an event.</summary>
     public async Task<byte[]> LookAsync(CancellationToken cancel)
     {
         var looks = await LookAtAllAsync(withSyncs: true, cancel).ConfigureAwait(false);
@@ -33,7 +31,7 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
             json => ServerJson.Write(json, "findings", items));
     }
 
-    /// <summary>Every member's status, by name.</summary>
+    /// <summary>Fetches every member's status, sorted by name.</summary>
     public async Task<NodeLook[]> LookAtAllAsync(bool withSyncs, CancellationToken cancel)
     {
         using var http = context.NewMemberClient();
@@ -57,7 +55,9 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         ["advisory"] = IsStandingAdvice(finding),
     };
 
-    /// <summary>Not what refuses requests now, or will soon.</summary>
+    /// <summary>
+    /// Whether a finding is mere advice, and not about a limit that rejects requests now or soon will.
+    /// </summary>
     private static bool IsStandingAdvice(Finding finding) => finding.Severity is Severity.Advice
         && finding.Code is not ("certificate-expiring" or "disk-filling" or "quota-filling" or "quota-exceeded");
 

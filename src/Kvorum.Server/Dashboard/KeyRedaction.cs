@@ -18,7 +18,9 @@ internal static class KeyRedaction
 
     public delegate bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end);
 
-    /// <summary>Cannot occur inside a JSON string, where quotes are escaped.</summary>
+    /// <summary>
+    /// The start of an event's "log" array. It cannot occur inside a JSON string, where quotes are escaped.
+    /// </summary>
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
     /// <param name="events">Whole events, as JSON lines or server-sent events.</param>

@@ -6,19 +6,25 @@ namespace Kvorum.Server.Dashboard;
 /// <summary>Works out from the other members' history when a member went away.</summary>
 internal sealed class LastContact(string name)
 {
-    /// <summary>TCP reports a dead link within this time, so a message that recent is the better date.</summary>
+    /// <summary>
+    /// TCP detects a dead link within this time. A message this close to the disconnection dates the failure more
+    /// accurately.
+    /// </summary>
     private const long DetectionMillisecondsMax = 2 * PeerLimits.UnacknowledgedMillisecondsMax;
 
     private long _heardAt;
     private long _disconnectedAt;
 
-    /// <summary>Null if no member has recorded it.</summary>
+    /// <summary>The time of the last contact; null if no member has recorded it.</summary>
     public DateTimeOffset? Time =>
         (_disconnectedAt - _heardAt > DetectionMillisecondsMax ? _disconnectedAt : _heardAt) is > 0 and var time
             ? DateTimeOffset.FromUnixTimeMilliseconds(time)
             : null;
 
-    /// <summary>Asks all others, because only the leader notices a frozen follower.</summary>
+    /// <summary>
+    /// Finds the time of the last contact with a member. It queries all other members, because only the leader notices
+    /// a frozen follower.
+    /// </summary>
     public static async Task<DateTimeOffset?> FindAsync(ServerContext context, ulong node, CancellationToken cancel)
     {
         var contact = new LastContact(context.Members.NameOf(node));
@@ -33,7 +39,7 @@ internal sealed class LastContact(string name)
         }
     }
 
-    /// <summary>Takes the next note in the order of time.</summary>
+    /// <summary>Processes one history event. Events must be added in time order.</summary>
     public void Add(ReadOnlyMemory<byte> line)
     {
         try

@@ -1,9 +1,12 @@
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Where the dashboard asks another member.</summary>
+/// <summary>Chooses the base URL for the dashboard's requests to another member.</summary>
 internal static class MemberRoot
 {
-    /// <summary>The peer port of a connected member, even in a lab: its client URL may not work from here.</summary>
+    /// <summary>
+    /// Uses the peer port if the member is connected, even in a lab, because its client URL may be unreachable from
+    /// here.
+    /// </summary>
     public static string Of(MemberDirectory directory, ulong node) =>
         directory.Status.Members.Any(member => member.Node == node && member.IsConnected)
             ? $"http://{node:x16}{MemberDirectory.MemberDomain}"

@@ -4,8 +4,8 @@ using System.Net.Http.Headers;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Reads the events of another node, from connection to connection without a gap, and says when that node is not
-/// reached and when it is again.
+/// Reads another node's event feed, resuming without a gap after each reconnection, and reports changes in that node's
+/// reachability.
 /// </summary>
 internal sealed class NodeFollower : IAsyncDisposable
 {
@@ -50,7 +50,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>It is no member any more, or has moved.</summary>
+    /// <summary>Discards the node's stored events, after it has left the cluster or changed its address.</summary>
     public void Forget() => _pages.Forget(_watch, Name, Subject);
 
     private async Task FollowAsync(ulong node, CancellationToken stop)
@@ -148,7 +148,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         return "it has closed the connection";
     }
 
-    /// <returns>Why this is not what was asked for; null when it is.</returns>
+    /// <returns>An error message if the events come from the wrong node; otherwise null.</returns>
     private string? Pass(ReadOnlySpan<byte> events)
     {
         if (EventText.LastOf(events) is { } last)
@@ -167,7 +167,7 @@ internal sealed class NodeFollower : IAsyncDisposable
         return null;
     }
 
-    /// <summary>Once for each time that it changes.</summary>
+    /// <summary>Reports the node's reachability to the pages if it has changed.</summary>
     private void Tell(bool isUp, string? why)
     {
         if (_isUp == isUp)

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// <c>GET /v1/nodes</c>: the status of every member that responds to this node, for a caller who reaches no other.
+/// <c>GET /v1/nodes</c>: the status of every member that responds, for clients that can reach only this node.
 /// </summary>
 internal sealed class NodesRoute(ServerContext context, Func<NodeReport> ownReport)
 {
@@ -22,7 +22,10 @@ internal sealed class NodesRoute(ServerContext context, Func<NodeReport> ownRepo
         await JsonResponse.SendAsync(http, new NodesResponse([.. nodes])).ConfigureAwait(false);
     }
 
-    /// <summary>Concurrent requests share one collection, so callers cannot use up the peers' connections.</summary>
+    /// <summary>
+    /// Fetches the members' status. Concurrent requests share one fetch, so clients cannot exhaust the peers'
+    /// connections.
+    /// </summary>
     private Task<NodeLook[]> CollectAsync()
     {
         lock (_lock)

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// The pages that are open on this node. With the first one it begins to watch the cluster, once for all of them; with
-/// the last one that ends. One per server; thread-safe.
+/// Tracks the dashboard pages that are open on this node. They share one <see cref="ClusterWatch"/>, which runs while
+/// any page is open. One per server; thread-safe.
 /// </summary>
 internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownReport)
 {
@@ -14,7 +14,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     private readonly SortedDictionary<string, byte[]> _latest = new(StringComparer.Ordinal);
     private ClusterWatch? _watch;
 
-    /// <summary>Replaced, never changed: a page may leave while all are told something.</summary>
+    /// <summary>Copy-on-write, because a page may be removed during a broadcast.</summary>
     private Page[] _pages = [];
 
     public int Count
@@ -28,8 +28,8 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         }
     }
 
-    /// <summary>Sends a page everything that happens until it leaves, reads too slowly, or the server stops.</summary>
-    /// <exception cref="Rest.ProblemException">There are too many.</exception>
+    /// <summary>Streams events to a page until it disconnects, reads too slowly, or the server stops.</summary>
+    /// <exception cref="Rest.ProblemException">Too many pages are open.</exception>
     public async Task ServeAsync(HttpContext http)
     {
         var page = new Page(http.Abort);
@@ -47,9 +47,9 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         }
     }
 
-    /// <summary>Tells all pages what happened on a node, and keeps it for the next one.</summary>
-    /// <param name="watch">Who says so; one that has ended has no say.</param>
-    /// <param name="events">Whole ones.</param>
+    /// <summary>Sends a node's events to all pages, and keeps them for pages opened later.</summary>
+    /// <param name="watch">The sender, which is ignored if it has been stopped.</param>
+    /// <param name="events">Complete server-sent events.</param>
     public void Add(ClusterWatch watch, string node, byte[] events)
     {
         lock (_lock)
@@ -69,8 +69,10 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         }
     }
 
-    /// <summary>Tells all pages something of which the newest counts, and tells it the next one, too.</summary>
-    /// <param name="subject">What it is about.</param>
+    /// <summary>
+    /// Sends an event to all pages. Pages opened later receive only the latest event of each subject.
+    /// </summary>
+    /// <param name="subject">Identifies the earlier event that this one replaces.</param>
     public void Replace(ClusterWatch watch, string subject, byte[] @event)
     {
         lock (_lock)
@@ -85,7 +87,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         }
     }
 
-    /// <summary>The next page hears nothing of a node any more.</summary>
+    /// <summary>Discards a node's stored events, so that pages opened later do not receive them.</summary>
     public void Forget(ClusterWatch watch, string node, string subject)
     {
         lock (_lock)
@@ -117,7 +119,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
         }
     }
 
-    /// <returns>What nobody looks at any more.</returns>
+    /// <returns>The cluster monitor to dispose if this was the last page; otherwise null.</returns>
     private ClusterWatch? Leave(Page page)
     {
         lock (_lock)
@@ -145,7 +147,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     }
 
     /// <summary>
-    /// One node's newest events. Their age is counted from its newest: of a node that is gone its last ones stay.
+    /// One node's recent events. Age is measured from its newest event, so the last events of a dead node are kept.
     /// </summary>
     private sealed class Backlog
     {

@@ -3,10 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>
-/// Reads a recording as server-sent events (the HTML standard's "event stream"): one for each line, as data. For one
-/// reader.
-/// </summary>
+/// <summary>Reads this node's recording for one client, as one server-sent event per line.</summary>
 /// <param name="after">The sequence after which to begin.</param>
 internal sealed class OwnEvents(Recording recording, long after)
 {
@@ -14,7 +11,7 @@ internal sealed class OwnEvents(Recording recording, long after)
     private long _after = after;
 
     /// <summary>
-    /// What came since the last call, at most <see cref="Recording.ReadBytesMax"/>; empty for nothing.
+    /// Returns the events since the last call, if any, reading at most <see cref="Recording.ReadBytesMax"/> bytes.
     /// </summary>
     public byte[] Take()
     {

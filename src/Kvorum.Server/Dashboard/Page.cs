@@ -1,7 +1,7 @@
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>What waits for one open page. Thread-safe.</summary>
-/// <param name="cutOff">Ends its connection.</param>
+/// <summary>The queue of unsent events of one open dashboard page. Thread-safe.</summary>
+/// <param name="cutOff">Aborts the page's connection.</param>
 internal sealed class Page(Action cutOff)
 {
     private readonly Lock _lock = new();
@@ -9,10 +9,10 @@ internal sealed class Page(Action cutOff)
     private long _waitingBytes;
     private long _takenBytes;
 
-    /// <summary>More waits than may: the page does not read, or too slowly.</summary>
+    /// <summary>Whether the page was disconnected because its queue exceeded the limit.</summary>
     public bool IsCutOff { get; private set; }
 
-    /// <summary>What the page begins with is not held against it.</summary>
+    /// <summary>Queues the initial backlog, which does not count toward the limit.</summary>
     public void Begin(IEnumerable<byte[]> events)
     {
         lock (_lock)
@@ -44,7 +44,9 @@ internal sealed class Page(Action cutOff)
         cutOff();
     }
 
-    /// <summary>All that waits; what was taken before has been read.</summary>
+    /// <summary>
+    /// Takes all queued events. The previous batch has been sent by now, so it stops counting toward the limit.
+    /// </summary>
     public IReadOnlyList<byte[]> Take()
     {
         lock (_lock)

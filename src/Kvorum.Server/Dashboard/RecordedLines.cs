@@ -5,21 +5,21 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>The lines of one recording, one after the other, each with its time. Not thread-safe.</summary>
-/// <param name="blocks">Whole lines, many at a time.</param>
+/// <summary>Iterates over the lines of one recording, with their timestamps. Not thread-safe.</summary>
+/// <param name="blocks">Blocks of complete lines.</param>
 internal sealed class RecordedLines(IAsyncEnumerable<ReadOnlyMemory<byte>> blocks) : IAsyncDisposable
 {
     private readonly IAsyncEnumerator<ReadOnlyMemory<byte>> _blocks = blocks.GetAsyncEnumerator();
     private ReadOnlyMemory<byte> _block;
 
-    /// <summary>With its line feed; empty before the first one.</summary>
+    /// <summary>The current line, including its line feed; empty before the first.</summary>
     public ReadOnlyMemory<byte> Line { get; private set; }
 
-    /// <summary>Its time; that of the line before where it has none.</summary>
+    /// <summary>The current line's timestamp, or the previous line's if it has none.</summary>
     public double Time { get; private set; } = double.MinValue;
 
-    /// <summary>What this node has recorded until now.</summary>
-#pragma warning disable CS1998 // The other end of a recording is asynchronous.
+    /// <summary>Reads this node's recording up to now.</summary>
+#pragma warning disable CS1998 // Async only to match the overload that reads from another node.
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> OfAsync(Recording recording)
 #pragma warning restore CS1998
     {
@@ -39,7 +39,7 @@ internal sealed class RecordedLines(IAsyncEnumerable<ReadOnlyMemory<byte>> block
         }
     }
 
-    /// <summary>What another node sends; ends without a word when that node is silent for too long.</summary>
+    /// <summary>Reads a recording sent by another node. It ends without an error if that node stops sending.</summary>
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> OfAsync(
         Stream stream, [EnumeratorCancellation] CancellationToken cancel)
     {

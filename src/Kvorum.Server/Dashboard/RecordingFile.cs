@@ -6,12 +6,14 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>Recordings as one file (docs/formats.md): a header line, then events in the order of their times.</summary>
-/// <param name="isHistory">Only the notes on elections, failures and membership, which are kept longer.</param>
+/// <param name="isHistory">
+/// Selects only the events about elections, failures and membership, which are kept longer.
+/// </param>
 internal sealed class RecordingFile(ServerContext context, bool isHistory)
 {
     private const string ContentType = "application/x-ndjson";
 
-    /// <param name="isOwnOnly">Of this node alone, else of every node that answers.</param>
+    /// <param name="isOwnOnly">True for this node only; false for every node that responds.</param>
     public async Task SendAsync(HttpContext http, bool isOwnOnly)
     {
         var response = http.Response;
@@ -126,7 +128,7 @@ internal sealed class RecordingFile(ServerContext context, bool isHistory)
         select TryAskAsync(
             client, context.Members.NameOf(member.Node), MemberRoot.Of(context.Members, member.Node), cancel);
 
-    /// <returns>Null when it does not answer.</returns>
+    /// <returns>Null if the node does not respond.</returns>
     private async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancel);

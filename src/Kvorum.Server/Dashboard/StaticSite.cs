@@ -12,7 +12,7 @@ internal static class StaticSite
 
     private const string RecordingSuffix = ".jsonl.gz";
 
-    /// <summary>By name, with the recordings first.</summary>
+    /// <summary>Returns the site's files by name, with the recordings first.</summary>
     public static OrderedDictionary<string, ReadOnlyMemory<byte>> Files()
     {
         var names = Bundle.Names.Order(StringComparer.Ordinal).ToLookup(IsRecording);

@@ -2,7 +2,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>A node's disk as a lab makes it: its syncs take longer, or the next one fails. Thread-safe.</summary>
+/// <summary>Injects disk faults into a node: slow syncs, a failed sync, or a full disk. Thread-safe.</summary>
 internal sealed class BadDisk
 {
     private readonly TimeProvider _time;
@@ -18,10 +18,10 @@ internal sealed class BadDisk
         Lab = new NodeLab { BeforeSync = WaitOrFail, IsDiskFull = () => _isFull };
     }
 
-    /// <summary>What the node is given.</summary>
+    /// <summary>The hooks to pass to the node.</summary>
     public NodeLab Lab { get; }
 
-    /// <summary>A sync was made to fail since the node was opened.</summary>
+    /// <summary>Whether a sync failure was injected since the node was opened.</summary>
     public bool HasFailed
     {
         get
@@ -33,7 +33,7 @@ internal sealed class BadDisk
         }
     }
 
-    /// <summary>The node is opened anew.</summary>
+    /// <summary>Clears <see cref="HasFailed"/> when the node is reopened.</summary>
     public void Renew()
     {
         lock (_changed)
@@ -42,8 +42,8 @@ internal sealed class BadDisk
         }
     }
 
-    /// <param name="delay">What each sync takes beyond its own time; those under way follow.</param>
-    /// <param name="failing">The id of the fault that lets the next sync fail; null for none.</param>
+    /// <param name="delay">The extra time for each sync. It also applies to syncs that are already waiting.</param>
+    /// <param name="failing">The id of the fault that makes the next sync fail; null for none.</param>
     public void Follow(TimeSpan delay, string? failing, bool isFull = false)
     {
         lock (_changed)

@@ -1,39 +1,42 @@
 namespace Kvorum.Server.Lab;
 
-/// <summary>What somebody broke on purpose. Every node of the cluster knows all of them.</summary>
+/// <summary>A deliberately injected fault. Every node knows all faults of the cluster.</summary>
 internal sealed record Fault
 {
-    /// <summary>The node that was asked for it, and a number, such as "n1-7".</summary>
+    /// <summary>The name of the node that created the fault and a sequence number, such as "n1-7".</summary>
     public required string Id { get; init; }
 
     public required FaultKind Kind { get; init; }
 
-    /// <summary>Names of nodes; empty unless links are meant.</summary>
+    /// <summary>The names of the sending nodes of a link fault; otherwise empty.</summary>
     public IReadOnlyList<string> From { get; init; } = [];
 
     public IReadOnlyList<string> To { get; init; } = [];
 
-    /// <summary>Empty unless nodes are meant.</summary>
+    /// <summary>The names of the targets of a node fault; otherwise empty.</summary>
     public IReadOnlyList<string> Nodes { get; init; } = [];
 
-    /// <summary>Of a partition: whoever is in none of them speaks with all.</summary>
+    /// <summary>The sides of a partition. A node that is in no group can reach all nodes.</summary>
     public IReadOnlyList<IReadOnlyList<string>> Groups { get; init; } = [];
 
-    /// <summary>Null where the kind has none.</summary>
+    /// <summary>The fault's parameter, such as a delay; null if its kind has none.</summary>
     public double? Amount { get; init; }
 
-    /// <summary>Who wished it, in the wisher's own words.</summary>
+    /// <summary>A free-text name of the requester.</summary>
     public required string Owner { get; init; }
 
     public required DateTimeOffset Started { get; init; }
 
-    /// <summary>When it ends by itself; null: only when somebody ends it.</summary>
+    /// <summary>When the fault expires; null if it lasts until it is ended explicitly.</summary>
     public DateTimeOffset? Until { get; init; }
 
-    /// <summary>Kept for a while, so that a node that has not heard of the end does not bring it back.</summary>
+    /// <summary>
+    /// Whether the fault has ended. Ended faults are kept for a while, so that a node that missed the end cannot revive
+    /// them.
+    /// </summary>
     public bool HasEnded { get; init; }
 
-    /// <summary>A sentence without its subject: "cuts n1 → n2".</summary>
+    /// <summary>A description without a subject, such as "cuts n1 → n2".</summary>
     public string Text => Kind.Describe(
         Kind.Target switch
         {
@@ -46,11 +49,14 @@ internal sealed record Fault
     /// <summary>Whether this is the fault that another node knows by the same id.</summary>
     public bool IsSame(Fault other) => Id == other.Id && Started == other.Started;
 
-    /// <summary>The same done to the same: the newer one takes the place of the older.</summary>
+    /// <summary>
+    /// Whether both faults have the same kind and target, in which case the newer replaces the older. Any two
+    /// partitions match.
+    /// </summary>
     public bool HasTargetOf(Fault other) => Kind == other.Kind && (Kind == FaultKind.Partition
         || (From.SequenceEqual(other.From) && To.SequenceEqual(other.To) && Nodes.SequenceEqual(other.Nodes)));
 
-    /// <summary>Whether it concerns the way from one node to another.</summary>
+    /// <summary>Whether the fault affects messages from one node to the other.</summary>
     public bool IsOnLink(string from, string to)
     {
         if (Kind.Target is FaultTarget.Links)
@@ -68,8 +74,8 @@ internal sealed record Fault
     }
 
     /// <summary>
-    /// Whether the node records it: it has a part in it, or whoever is hit cannot tell. A killed process takes its
-    /// recording along.
+    /// Whether the given node records this fault. Involved nodes do. All nodes record an isolation, pause or kill,
+    /// because its target may be unable to: a killed process loses its recording.
     /// </summary>
     public bool Concerns(string node) => Nodes.Contains(node) || From.Contains(node) || To.Contains(node)
         || GroupOf(node) >= 0 || Kind == FaultKind.Isolate || Kind.NeedsOwner;

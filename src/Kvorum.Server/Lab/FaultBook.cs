@@ -1,8 +1,8 @@
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// The faults of the whole cluster as this node knows them, and their end by time. Nodes exchange their books whole: an
-/// end counts more than a beginning, so that the order in which they hear does not matter. Thread-safe.
+/// This node's copy of the cluster's faults, which also expires them. Nodes exchange their full lists, and an ended
+/// fault wins over an active one, so the order of exchanges does not matter. Thread-safe.
 /// </summary>
 internal sealed class FaultBook : IDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class FaultBook : IDisposable
     private int _lastNumber;
 
     /// <param name="onChanged">Called after each change, on the thread that made it.</param>
-    /// <param name="onExpired">Called after that with those whose time was over.</param>
+    /// <param name="onExpired">Called with the faults that expired, after <paramref name="onChanged"/>.</param>
     public FaultBook(string node, TimeProvider time, Action onChanged, Action<IReadOnlyList<Fault>> onExpired)
     {
         _node = node;
@@ -28,18 +28,18 @@ internal sealed class FaultBook : IDisposable
             static book => ((FaultBook)book!).Expire(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Those that ended recently, too, in the order of their beginning.</summary>
+    /// <summary>The active and recently ended faults, ordered by start time.</summary>
     public IReadOnlyList<Fault> All => Volatile.Read(ref _all);
 
-    /// <summary>How often the book has changed.</summary>
+    /// <summary>The number of changes so far, which serves as a version.</summary>
     public int Changes => Volatile.Read(ref _changes);
 
     public IEnumerable<Fault> Active => All.Where(fault => !fault.HasEnded);
 
-    /// <summary>Begins a fault in the place of the same one on the same target.</summary>
-    /// <param name="wish">Its id and its time are set here.</param>
-    /// <param name="lasts">Null: until somebody ends it.</param>
-    /// <returns>Null when there are too many.</returns>
+    /// <summary>Starts a fault, replacing any of the same kind and target.</summary>
+    /// <param name="wish">The fault to start. This method assigns its id and times.</param>
+    /// <param name="lasts">The duration; null for a fault that lasts until it is ended.</param>
+    /// <returns>Null if too many faults are active.</returns>
     public Fault? Begin(Fault wish, TimeSpan? lasts)
     {
         Fault begun;
@@ -48,7 +48,7 @@ internal sealed class FaultBook : IDisposable
             if (lasts is null && Active.FirstOrDefault(fault => fault.HasTargetOf(wish) && fault.Until is null
                 && fault.Amount == wish.Amount && wish.Kind.Target is FaultTarget.Nodes) is { } same)
             {
-                return same; // Stopped is stopped.
+                return same; // Repeating a permanent node fault changes nothing.
             }
 
             if (Active.Count(fault => !fault.HasTargetOf(wish)) >= LabLimits.FaultsMax)
@@ -65,7 +65,7 @@ internal sealed class FaultBook : IDisposable
         return begun;
     }
 
-    /// <summary>Ends those that the condition names.</summary>
+    /// <summary>Ends the active faults that match, and returns them.</summary>
     public IReadOnlyList<Fault> End(Func<Fault, bool> isMeant)
     {
         Fault[] ended;
@@ -84,7 +84,7 @@ internal sealed class FaultBook : IDisposable
         return ended;
     }
 
-    /// <summary>Ends those that the condition names for one node; others whom they hit go on having them.</summary>
+    /// <summary>Ends the matching faults for one node. They continue for their other nodes.</summary>
     public void Release(string node, Func<Fault, bool> isMeant)
     {
         lock (_lock)
@@ -111,7 +111,7 @@ internal sealed class FaultBook : IDisposable
         _onChanged();
     }
 
-    /// <summary>Takes over what another node knows. True when some of it was news.</summary>
+    /// <summary>Merges another node's faults. Returns true if anything changed.</summary>
     public bool Merge(IReadOnlyList<Fault> others)
     {
         lock (_lock)
@@ -147,7 +147,7 @@ internal sealed class FaultBook : IDisposable
 
     public void Dispose() => _expiry.Dispose();
 
-    /// <summary>To the millisecond, as it is told to others.</summary>
+    /// <summary>The current time, truncated to the milliseconds that are sent to other nodes.</summary>
     private DateTimeOffset Now() => DateTimeOffset.FromUnixTimeMilliseconds(_time.GetUtcNow().ToUnixTimeMilliseconds());
 
     private void Expire()
@@ -165,10 +165,10 @@ internal sealed class FaultBook : IDisposable
         }
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>Publishes a new list of faults. The caller holds the lock.</summary>
     private void Replace(IReadOnlyList<Fault> all)
     {
-        // Two nodes may have begun the same at the same time: everywhere the last one counts.
+        // Two nodes may start the same fault concurrently. On every node, the later one wins.
         Fault[] ordered = [.. all.OrderBy(fault => fault.Started).ThenBy(fault => fault.Id, StringComparer.Ordinal)];
         for (var i = 0; i < ordered.Length; i++)
         {
@@ -186,7 +186,7 @@ internal sealed class FaultBook : IDisposable
         SetExpiry();
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>Sets the timer to the next expiry. The caller holds the lock.</summary>
     private void SetExpiry()
     {
         var next = Active.Min(fault => fault.Until);
@@ -194,7 +194,10 @@ internal sealed class FaultBook : IDisposable
         _expiry.Change(next is not null && wait < TimeSpan.Zero ? TimeSpan.Zero : wait, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>A process that starts again goes on counting where the others remember it.</summary>
+    /// <summary>
+    /// Returns the sequence number of a fault that this node created, or 0. A restarted node uses it to avoid reusing
+    /// ids.
+    /// </summary>
     private int NumberOf(Fault fault)
     {
         var dash = fault.Id.LastIndexOf('-');

@@ -3,7 +3,7 @@ using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>Faults in requests and answers.</summary>
+/// <summary>Converts faults to and from JSON.</summary>
 internal static class FaultJson
 {
     private static readonly string[] Names =
@@ -16,11 +16,11 @@ internal static class FaultJson
         fault.Amount, fault.Text, fault.Owner, fault.Started, fault.Until);
 
     /// <summary>
-    /// Checks a <see cref="LabBook"/>; kinds that this version does not know are left out. A fault lasts as long
-    /// here as there, however much the clocks differ.
+    /// Parses a <see cref="LabBook"/>, skipping unknown kinds of faults. Expiry times are adjusted for the difference
+    /// between the two nodes' clocks.
     /// </summary>
-    /// <param name="now">What this node's clock shows.</param>
-    /// <exception cref="ProblemException">It is none of ours.</exception>
+    /// <param name="now">This node's current time.</param>
+    /// <exception cref="ProblemException">The JSON is not a valid list of faults.</exception>
     public static IReadOnlyList<Fault> ReadBook(JsonElement root, DateTimeOffset now)
     {
         var faults = JsonInput.Required(root, "faults", "Body");
@@ -91,7 +91,7 @@ internal static class FaultJson
         };
     }
 
-    /// <exception cref="ProblemException">It is no list of lists.</exception>
+    /// <exception cref="ProblemException">"groups" is not a list of lists of names.</exception>
     public static IReadOnlyList<IReadOnlyList<string>> GroupsOf(JsonElement element)
     {
         if (!element.TryGetProperty("groups", out var groups))

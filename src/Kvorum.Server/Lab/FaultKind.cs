@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>What a fault is done to.</summary>
+/// <summary>The type of target that a fault applies to.</summary>
 internal enum FaultTarget
 {
-    /// <summary>The way from each of some nodes to each of others, in that direction.</summary>
+    /// <summary>The one-way links from one set of nodes to another.</summary>
     Links = 0,
 
     Nodes = 1,
@@ -14,23 +14,25 @@ internal enum FaultTarget
     Groups = 2,
 }
 
-/// <summary>The number that goes with a fault.</summary>
-/// <param name="Default">Null: it must be given.</param>
+/// <summary>The valid range of a fault's numeric parameter.</summary>
+/// <param name="Default">Null if the parameter is required.</param>
 internal sealed record FaultAmount(string Expected, double Min, double Max, double? Default = null)
 {
-    /// <summary>It counts something.</summary>
+    /// <summary>Whether the parameter must be an integer.</summary>
     public bool IsWhole { get; init; }
 
     public bool Holds(double amount) =>
         amount >= Min && amount <= Max && (!IsWhole || amount == Math.Floor(amount));
 }
 
-/// <summary>A kind of fault: its name, what it is done to, how it is told to people.</summary>
-/// <param name="Text">The sentence, with the target and the amount in their places.</param>
-/// <param name="Amount">Null: it has none.</param>
+/// <summary>A kind of fault, with its name, type of target and description.</summary>
+/// <param name="Text">The description's format string: {0} is the target and {1} the amount.</param>
+/// <param name="Amount">Null if the kind has no parameter.</param>
 internal sealed record FaultKind(string Name, FaultTarget Target, string Text, FaultAmount? Amount = null)
 {
-    /// <summary>Every message is lost; the connections stay, as behind a firewall that says nothing.</summary>
+    /// <summary>
+    /// Drops every message but leaves the connections open, like a firewall that silently discards packets.
+    /// </summary>
     public static readonly FaultKind Cut = new("cut", FaultTarget.Links, "cuts {0}");
 
     public static readonly FaultKind Delay = new(
@@ -45,7 +47,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
         "bandwidth", FaultTarget.Links, "limits {0} to {1} bytes/s",
         new("bytes per second from 100 to 1000000000", 100, 1_000_000_000));
 
-    /// <summary>Ends by itself once it has dropped them.</summary>
+    /// <summary>Drops a given number of messages, and then ends.</summary>
     public static readonly FaultKind DropNext = new(
         "drop-next", FaultTarget.Links, "drops the next {1} messages {0}",
         new("a whole number from 1 to 1000", 1, 1000, Default: 1) { IsWhole = true });
@@ -64,7 +66,9 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
 
     public static readonly FaultKind FullDisk = new("full-disk", FaultTarget.Nodes, "fills the disk of {0}");
 
-    /// <summary>A node counts at most three ticks at once, so a faster clock would not run faster.</summary>
+    /// <summary>
+    /// Changes the speed of a node's clock. The factor is at most 3, because a node counts at most three ticks at once.
+    /// </summary>
     public static readonly FaultKind Clock = new(
         "clock", FaultTarget.Nodes, "runs the election clock of {0} {1} times as fast",
         new("a factor from 0.05 to 3", 0.05, 3));
@@ -72,7 +76,9 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     /// <summary>Raft stops, HTTP stays up.</summary>
     public static readonly FaultKind Stop = new("stop", FaultTarget.Nodes, "stops {0}");
 
-    /// <summary>By the owner of the processes, as <see cref="Kill"/>.</summary>
+    /// <summary>
+    /// Suspends a node's process. Like <see cref="Kill"/>, it is carried out by the <see cref="ProcessOwner"/>.
+    /// </summary>
     public static readonly FaultKind Pause = new("pause", FaultTarget.Nodes, "pauses {0}");
 
     public static readonly FaultKind Kill = new("kill", FaultTarget.Nodes, "kills {0}");
@@ -83,7 +89,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
         FullDisk,
     ];
 
-    /// <summary>Done by whoever started the processes, not by a node.</summary>
+    /// <summary>Whether the fault must be carried out by the program that started the nodes' processes.</summary>
     public bool NeedsOwner => this == Pause || this == Kill;
 
     public static FaultKind? Find(string name) => All.FirstOrDefault(kind => kind.Name == name);

@@ -6,7 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// The lab of one node: knows the faults of the whole cluster, and does to this node and its links what they say.
+/// Fault injection on one node: tracks the faults of the whole cluster, and applies those that affect this node and its
+/// links.
 /// </summary>
 internal sealed class FaultLab : IDisposable
 {
@@ -44,7 +45,7 @@ internal sealed class FaultLab : IDisposable
 
     public ProcessOwner Owner { get; }
 
-    /// <summary>This node's.</summary>
+    /// <summary>This node's name.</summary>
     public string Name { get; }
 
     public JobRunner Jobs { get; }
@@ -59,7 +60,7 @@ internal sealed class FaultLab : IDisposable
 
     public LabNode Node => _node ?? throw new InvalidOperationException("The lab has not started.");
 
-    /// <summary>The names of all nodes, this one included, in their order.</summary>
+    /// <summary>The sorted names of all nodes, including this one.</summary>
     public IReadOnlyList<string> Names
     {
         get
@@ -74,17 +75,17 @@ internal sealed class FaultLab : IDisposable
 
     public IEnumerable<string> Others => Names.Where(name => name != Name);
 
-    /// <summary>No fault keeps this node's Raft from running.</summary>
+    /// <summary>Whether the active faults allow this node's Raft to run.</summary>
     public bool LetsNodeRun => !OfThisNode().Any(
         fault => fault.Kind == FaultKind.Stop || (fault.Kind == FaultKind.FailingDisk && Disk.HasFailed));
 
     private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not started.");
 
-    /// <summary>What the node is given in the place of its transport.</summary>
+    /// <summary>Wraps the node's transport in one that injects faults.</summary>
     public ITransport Around(ITransport transport) =>
         _transport = new FaultyTransport(transport, this, Jobs.ClockFor(Job.LabDelay));
 
-    /// <summary>The node is open, and others can be asked.</summary>
+    /// <summary>Starts exchanging faults with the other nodes. Called once the node is open.</summary>
     public void Begin(ServerContext context, LabNode node)
     {
         _node = node;
@@ -92,45 +93,45 @@ internal sealed class FaultLab : IDisposable
         _news = new LabNews(this, context.NewMemberClient(), _logger, _time);
     }
 
-    /// <summary>This node's own view of itself, and all faults it knows, for another node.</summary>
+    /// <summary>Serializes this node's state and all known faults, to send to another node.</summary>
     public byte[] Book() => ServerJson.ToBytes(new LabBook(
         Name, Environment.ProcessId, IsRunning, _time.GetUtcNow(),
         [.. Faults.All.Select(fault => FaultJson.ReportOf(fault) with { Ended = fault.HasEnded })]));
 
-    /// <summary>Takes over the faults of another node's <see cref="Book"/>. True when some of it was news.</summary>
-    /// <exception cref="Rest.ProblemException">It is none of ours.</exception>
+    /// <summary>Merges the faults from another node's <see cref="Book"/>. Returns true if anything changed.</summary>
+    /// <exception cref="Rest.ProblemException">The JSON is not a valid list of faults.</exception>
     public bool Merge(JsonElement book) => Faults.Merge(FaultJson.ReadBook(book, _time.GetUtcNow()));
 
     public NodeView Self() =>
         new(Name, Context.Members.ClientUrlOf(Context.Members.Self.Node), Environment.ProcessId, IsUp: true, IsRunning);
 
-    /// <summary>Where this node reaches the client port of another one; null when nobody has told.</summary>
+    /// <summary>The URL at which this node reaches another node's client port; null if unknown.</summary>
     public string? UrlOf(string name) => NodeOf(name) is { } node ? Context.Members.ClientUrlBetweenNodes(node) : null;
 
-    /// <summary>Where people reach it.</summary>
+    /// <summary>A node's client URL as shown to the user.</summary>
     public string? ShownUrlOf(string name, HttpRequest request) =>
         NodeOf(name) is { } node ? Context.Members.ClientUrlOf(node, request) : null;
 
     /// <summary>
-    /// Ends the faults that the condition names, and lets the owner of the processes undo what it did for them.
+    /// Ends the matching faults, and asks the process owner to resume or restart the nodes that they paused or killed.
     /// </summary>
     public async Task<(IReadOnlyList<Fault> Ended, NodeView[] Others)> EndAsync(Func<Fault, bool> isMeant)
     {
         var ended = Faults.End(isMeant);
-        UndoPauses(ended); // First, so that they hear of it.
+        UndoPauses(ended); // Resume paused nodes first, so that they receive the update.
         var others = await News.TellAllAsync(LabLimits.TellMax).ConfigureAwait(false);
         UndoKills(ended, others);
         return (ended, others);
     }
 
-    /// <summary>Ends the faults that the condition names for one of their nodes; for others they go on.</summary>
+    /// <summary>Ends the matching faults for one node, and notifies the other nodes.</summary>
     public Task<NodeView[]> ReleaseAsync(string node, Func<Fault, bool> isMeant)
     {
         Faults.Release(node, isMeant);
         return News.TellAllAsync(LabLimits.TellMax);
     }
 
-    /// <summary>Ends all faults, those too of which only another node had heard.</summary>
+    /// <summary>Ends all faults, including those that only other nodes know of.</summary>
     public async Task<(IReadOnlyList<Fault> Ended, NodeView[] Others)> HealAsync()
     {
         var (ended, others) = await EndAsync(_ => true).ConfigureAwait(false);
@@ -143,7 +144,7 @@ internal sealed class FaultLab : IDisposable
         return (ended, others);
     }
 
-    /// <summary>Waits until this node's Raft runs or not, as the faults say, but not for long.</summary>
+    /// <summary>Waits briefly until this node's Raft has stopped or started as the faults require.</summary>
     public async Task SettleAsync()
     {
         try
@@ -152,11 +153,14 @@ internal sealed class FaultLab : IDisposable
         }
         catch (TimeoutException)
         {
-            // A large directory takes longer; the status says when it is there.
+            // A large data directory takes longer to open. The status shows when it is ready.
         }
     }
 
-    /// <summary>This node's election timer runs out now. False when it has none, with the reason.</summary>
+    /// <summary>
+    /// Expires this node's election timer. Returns false, and describes the role, if the node is the leader or is
+    /// stopped.
+    /// </summary>
     public bool Campaign(bool skipsPreVote, out string role)
     {
         var now = Context.Status.Role;
@@ -170,22 +174,22 @@ internal sealed class FaultLab : IDisposable
         return true;
     }
 
-    /// <summary>Whether a refusal of another node is news.</summary>
+    /// <summary>Whether another node's rejection should be logged, which suppresses repeats.</summary>
     public bool IsWorthLogging(string reason) => _refusals.IsWorthLogging(reason);
 
-    /// <summary>What the faults make of the way to a peer, and of the way from it.</summary>
+    /// <summary>Returns the combined effect of the active faults on messages to and from a peer.</summary>
     public (LinkRule To, LinkRule From) RulesOf(ulong node)
     {
         if (_context is not { } context)
         {
-            return (LinkRule.Free, LinkRule.Free); // Nothing is known yet.
+            return (LinkRule.Free, LinkRule.Free); // The lab has not started yet.
         }
 
         var peer = context.Members.NameOf(node);
         return (LinkRule.Of(Faults.Active, Name, peer), LinkRule.Of(Faults.Active, peer, Name));
     }
 
-    /// <summary>A fault that drops a number of messages has done so.</summary>
+    /// <summary>Ends a drop-next fault that has dropped all its messages.</summary>
     public void OnDroppedAll(Fault fault) => StartAction(() => Task.Run(() => EndAsync(fault.IsSame)));
 
     public void StartAction(Func<Task> action) => _ = Jobs.RunOnceAsync(Job.LabAction, action);
@@ -216,14 +220,14 @@ internal sealed class FaultLab : IDisposable
 
     private IEnumerable<Fault> OfThisNode() => Faults.Active.Where(fault => fault.Nodes.Contains(Name));
 
-    /// <summary>Does to this node and its links what the faults of now say.</summary>
+    /// <summary>Applies the active faults to this node and its links.</summary>
     private void Apply()
     {
         lock (_lock)
         {
             if (_node is { IsClosed: true })
             {
-                return; // The disk is well again, for the last syncs.
+                return; // The server is stopping, and its final syncs need a healthy disk.
             }
 
             _transport?.Follow();
@@ -231,7 +235,7 @@ internal sealed class FaultLab : IDisposable
                 .Aggregate(1.0, (factor, fault) => factor * (fault.Amount ?? 1));
             var delays = OfThisNode().Where(fault => fault.Kind == FaultKind.SlowDisk).Sum(fault => fault.Amount) ?? 0;
             Disk.Follow(
-                TimeSpan.FromMilliseconds(LetsNodeRun ? delays : 0), // Who stops does not wait for a slow disk.
+                TimeSpan.FromMilliseconds(LetsNodeRun ? delays : 0), // A stopping node is not delayed.
                 OfThisNode().FirstOrDefault(fault => fault.Kind == FaultKind.FailingDisk)?.Id,
                 OfThisNode().Any(fault => fault.Kind == FaultKind.FullDisk));
             _notes.Tell(Faults.Active);
@@ -248,7 +252,7 @@ internal sealed class FaultLab : IDisposable
         }
     }
 
-    /// <summary>Who was killed and answers was started again by somebody else.</summary>
+    /// <summary>Restarts killed nodes, except those that respond and so were already restarted.</summary>
     private void UndoKills(IEnumerable<Fault> ended, NodeView[] others)
     {
         var dead = others.Where(node => !node.IsUp).Select(node => node.Name).ToArray();
@@ -258,7 +262,9 @@ internal sealed class FaultLab : IDisposable
         }
     }
 
-    /// <summary>Every node ends a fault by itself and asks the owner, who does once what many ask for.</summary>
+    /// <summary>
+    /// Undoes expired pauses and kills. Every node asks the process owner, which ignores the duplicates.
+    /// </summary>
     private async Task OnExpiredAsync(IReadOnlyList<Fault> expired)
     {
         if (!Owner.IsThere || !expired.Any(fault => fault.Kind.NeedsOwner))
@@ -285,7 +291,7 @@ internal sealed class FaultLab : IDisposable
             _notes.TellLost(peer, Name, from);
         }
 
-        // Whoever runs is neither killed nor paused any more, however that came about.
+        // This node is running, so any old kill or pause of it is over.
         var before = _time.GetUtcNow() - LabLimits.ProcessTime;
         if (OfThisNode().Any(IsOver))
         {

@@ -3,13 +3,13 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>Writes into the node's recording which faults begin and end, and what is lost by them.</summary>
+/// <summary>Records the start and end of faults, and the messages they drop, in the node's recording.</summary>
 internal sealed class FaultNotes(string node, Recording recording)
 {
     private Fault[] _told = [];
 
     /// <summary>
-    /// What has begun and ended since the last call, as far as this node has a part in it. One call at a time.
+    /// Records the faults concerning this node that started or ended since the last call. Not thread-safe.
     /// </summary>
     public void Tell(IEnumerable<Fault> faults)
     {

@@ -3,15 +3,15 @@ using Kvorum.Server.Rest;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>A fault as somebody asks for it, checked.</summary>
-/// <param name="Fault">Without id and times.</param>
-/// <param name="Lasts">Null: until somebody ends it.</param>
+/// <summary>A validated request for a fault.</summary>
+/// <param name="Fault">The fault, without its id and times.</param>
+/// <param name="Lasts">The duration; null for a fault that lasts until it is ended.</param>
 internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
 {
     private const string SecondsExpected = "seconds, more than 0 and at most 86400, or null";
 
-    /// <summary>The body of <c>POST /lab/faults</c>.</summary>
-    /// <exception cref="ProblemException">It says what was expected and found.</exception>
+    /// <summary>Parses the body of <c>POST /lab/faults</c>.</summary>
+    /// <exception cref="ProblemException">The body is invalid.</exception>
     public static FaultWish Read(JsonElement root, IReadOnlyList<string> known, string owner)
     {
         JsonInput.CheckObject(root, "Body", "kind", "from", "to", "nodes", "amount", "seconds", "owner");
@@ -41,8 +41,8 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
         return new FaultWish(fault, LastsOf(root));
     }
 
-    /// <summary>The body of <c>POST /lab/partition</c>.</summary>
-    /// <exception cref="ProblemException">It says what was expected and found.</exception>
+    /// <summary>Parses the body of <c>POST /lab/partition</c>.</summary>
+    /// <exception cref="ProblemException">The body is invalid.</exception>
     public static FaultWish ReadPartition(JsonElement root, IReadOnlyList<string> known, string owner)
     {
         JsonInput.CheckObject(root, "Body", "groups", "seconds", "owner");
@@ -67,8 +67,8 @@ internal readonly record struct FaultWish(Fault Fault, TimeSpan? Lasts)
             LastsOf(root));
     }
 
-    /// <summary>The body of <c>POST /lab/nodes/{name}/{action}</c>, which may be missing.</summary>
-    /// <exception cref="ProblemException">It says what was expected and found.</exception>
+    /// <summary>Parses the optional body of <c>POST /lab/nodes/{name}/{action}</c>.</summary>
+    /// <exception cref="ProblemException">The body is invalid.</exception>
     public static FaultWish ReadOn(string node, FaultKind kind, JsonElement? root, string owner)
     {
         if (root is { } body)

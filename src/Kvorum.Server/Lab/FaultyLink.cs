@@ -3,12 +3,12 @@ using Kvorum.Node;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// The way of messages from this node to one peer, with what a lab does to it: messages are lost, or wait, and never
-/// overtake each other. Thread-safe.
+/// The outgoing link to one peer, with injected faults. Messages may be dropped or delayed, but are never reordered.
+/// Thread-safe.
 /// </summary>
 internal sealed class FaultyLink : IDisposable
 {
-    /// <summary>The share of messages to drop is decided by chance; nothing else depends on it.</summary>
+    /// <summary>Used only to choose which messages to drop.</summary>
     private static readonly Random Chance = Random.Shared;
 
     private readonly ITransport _transport;
@@ -24,7 +24,7 @@ internal sealed class FaultyLink : IDisposable
     private long _waitingBytes;
     private int _lost;
 
-    /// <param name="onDroppedAll">A fault that drops a number of messages has dropped them.</param>
+    /// <param name="onDroppedAll">Called when a drop-next fault has dropped all its messages.</param>
     public FaultyLink(ITransport transport, ulong peer, TimeProvider time, Action<Fault> onDroppedAll)
     {
         _transport = transport;
@@ -38,7 +38,7 @@ internal sealed class FaultyLink : IDisposable
     /// <summary>Messages lost since the last call.</summary>
     public int TakeLost() => Interlocked.Exchange(ref _lost, 0);
 
-    /// <summary>What waits is sent under the new rule; cut off, it is lost.</summary>
+    /// <summary>Applies a new rule, also to queued messages. If the link is now cut, they are dropped.</summary>
     public void Follow(LinkRule rule)
     {
         lock (_lock)
@@ -54,7 +54,7 @@ internal sealed class FaultyLink : IDisposable
         SendDue();
     }
 
-    /// <summary>What waits is never sent.</summary>
+    /// <summary>Drops all queued messages.</summary>
     public void LoseWaiting()
     {
         lock (_lock)
@@ -106,7 +106,9 @@ internal sealed class FaultyLink : IDisposable
         return false;
     }
 
-    /// <summary>Sends at once where nothing holds the message back. False: there is no room for it.</summary>
+    /// <summary>
+    /// Sends the message at once, or queues it if it must be delayed. Returns false if the queue is full.
+    /// </summary>
     private bool TryWait(ReadOnlySpan<byte> frame)
     {
         if (_rule.IsAtOnce && _waiting.Count == 0)
@@ -155,7 +157,7 @@ internal sealed class FaultyLink : IDisposable
         }
     }
 
-    /// <summary>Under the rule of now: a delay that ended holds nothing back any more.</summary>
+    /// <summary>When a queued message is due under the current rule, so ending a delay releases its messages.</summary>
     private long DueAt(long leftAt) => _rule.IsAtOnce
         ? 0
         : leftAt + (long)(_rule.Delay.TotalSeconds * _time.TimestampFrequency);

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Stands between a node and its transport and loses or holds back what the lab's faults say, in both directions.
-/// Neither of the two knows: a cut link is silent, its connections stay.
+/// Wraps a node's transport, and drops or delays messages according to the lab's faults. Neither the node nor the
+/// transport is notified: a cut link is silent, but its connections stay open.
 /// </summary>
 internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimeProvider time) : ITransport, IDisposable
 {
@@ -41,7 +41,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
         var (to, from) = lab.RulesOf(peer);
         if (!to.IsCut && !from.IsCut)
         {
-            transport.Reset(peer); // Else it is the lab that silences the peer, and holds nothing of what was sent.
+            transport.Reset(peer); // A cut link needs no reset: the lab caused the silence, and buffers nothing.
         }
     }
 
@@ -52,7 +52,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
     public void SetPeers(IReadOnlyList<MemberAddress> peers)
     {
         transport.SetPeers(peers);
-        Follow(); // Names may be known now that were not.
+        Follow(); // Faults refer to nodes by name, and more names may be known now.
     }
 
     public async ValueTask StopAsync()

@@ -5,25 +5,25 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Who may use the lab. Any page that a person opens can send requests to this machine: so a browser must show that the
-/// page is a member's own, by what it says of itself and by a header that no page of a stranger can set.
+/// Controls access to the lab. Any web page can send requests to localhost, so a browser request must come from a
+/// member's own page. Its origin must match, and it needs a custom header that cross-origin pages cannot set.
 /// </summary>
 internal sealed class LabDoor(LabOptions lab, Origins origins)
 {
     public const string Header = "Kvorum-Lab";
     public const string HeaderValue = "1";
 
-    /// <summary>How browsers begin their name, those too that do not say from which page a request comes.</summary>
+    /// <summary>The User-Agent prefix of browsers, which also identifies those that send no origin.</summary>
     private const string BrowserName = "Mozilla/";
 
-    /// <exception cref="ProblemException">The caller may not.</exception>
+    /// <exception cref="ProblemException">Access is denied.</exception>
     public void CheckPerson(HttpContext http)
     {
         CheckAddress(http);
         var request = http.Request;
         if (request.Host.HasValue && !origins.LeadsHere(request.Host))
         {
-            // A stranger's name can be made to lead here after its page was loaded.
+            // Prevent DNS rebinding: an attacker's host name can be pointed here after the page has loaded.
             throw Refused(
                 $"Host: expected a name or an address of this node, found {Problem.Quote(request.Host.ToString())}.");
         }
@@ -46,8 +46,8 @@ internal sealed class LabDoor(LabOptions lab, Origins origins)
         }
     }
 
-    /// <summary>Another node of the cluster; what a browser sends looks different.</summary>
-    /// <exception cref="ProblemException">It is none.</exception>
+    /// <summary>Checks that a request looks like another node's and not like a browser's.</summary>
+    /// <exception cref="ProblemException">Access is denied.</exception>
     public void CheckNode(HttpContext http)
     {
         CheckAddress(http);

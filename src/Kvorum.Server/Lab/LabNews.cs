@@ -5,15 +5,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>How a node is, as it says itself, or as it does not.</summary>
-/// <param name="Pid">Null when it does not answer.</param>
-/// <param name="IsUp">It answers.</param>
-/// <param name="IsRunning">Its Raft runs.</param>
+/// <summary>A node's state, as found by the last exchange with it.</summary>
+/// <param name="Pid">Null if the node does not respond.</param>
+/// <param name="IsUp">Whether the node responds.</param>
+/// <param name="IsRunning">Whether the node's Raft is running.</param>
 internal sealed record NodeView(string Name, string? Url, int? Pid, bool IsUp, bool IsRunning);
 
 /// <summary>
-/// Tells the other nodes, at their client URLs, what this one knows of faults, and hears what they know. Who does not
-/// answer is told again until it does; a node that has just started asks in the same way.
+/// Exchanges the list of faults with the other nodes over their client URLs, retrying until each responds. A newly
+/// started node learns of existing faults in the same way.
 /// </summary>
 internal sealed class LabNews : IDisposable
 {
@@ -25,12 +25,12 @@ internal sealed class LabNews : IDisposable
     private readonly ITimer _again;
     private readonly Lock _lock = new();
 
-    /// <summary>Who lacks something, and the change up to which at least.</summary>
+    /// <summary>The nodes that missed an update, each with the minimum version that it needs.</summary>
     private readonly Dictionary<string, int> _missed = new(StringComparer.Ordinal);
 
     private readonly Dictionary<string, string> _urls = new(StringComparer.Ordinal);
 
-    /// <summary>Where nodes have answered as nodes of this cluster do.</summary>
+    /// <summary>The URL at which each node last gave a valid lab response.</summary>
     private readonly Dictionary<string, string> _proven = new(StringComparer.Ordinal);
     private bool _isTelling;
 
@@ -39,28 +39,31 @@ internal sealed class LabNews : IDisposable
         _lab = lab;
         _http = http;
         _logger = logger;
-        Miss(lab.Others); // Whoever runs already knows what there is.
+        Miss(lab.Others); // Contact all nodes, to learn of existing faults.
         _again = time.CreateTimer(
             state => _ = lab.Jobs.RunOnceAsync(Job.LabSync, TellAgainAsync),
             null, TimeSpan.Zero, LabLimits.TellAgainAfter);
     }
 
-    /// <summary>Tells everybody else, at the same time.</summary>
-    /// <param name="except">Told later.</param>
-    /// <returns>How they are; those that did not answer will hear of it later.</returns>
+    /// <summary>Exchanges faults with all other nodes in parallel.</summary>
+    /// <param name="except">Nodes to skip now and update later.</param>
+    /// <returns>The state of each node. Those that did not respond are updated later.</returns>
     public Task<NodeView[]> TellAllAsync(TimeSpan max, IReadOnlyList<string>? except = null)
     {
         Miss(except?.Where(name => name != _lab.Name) ?? []);
         var missed = Missed();
         var (changes, body) = (_lab.Faults.Changes, _lab.Book());
 
-        // Nobody waits long for a node that did not answer before.
+        // Use a short timeout for nodes that did not respond before.
         var brief = max < LabLimits.AskMax ? max : LabLimits.AskMax;
         return Task.WhenAll(_lab.Others.Except(except ?? [])
             .Select(name => TellAsync(name, changes, body, missed.Contains(name) ? brief : max)));
     }
 
-    /// <summary>Whether a node has answered there: the membership may name any address.</summary>
+    /// <summary>
+    /// Whether the node has responded at this URL. The membership alone is no proof, because it may contain any
+    /// address.
+    /// </summary>
     public bool IsProven(string name, string url)
     {
         lock (_lock)
@@ -69,8 +72,8 @@ internal sealed class LabNews : IDisposable
         }
     }
 
-    /// <summary>Lets another node do what only it can do.</summary>
-    /// <exception cref="ProblemException">It does not answer, or refuses.</exception>
+    /// <summary>Forwards an action to the node that must perform it.</summary>
+    /// <exception cref="ProblemException">The node does not respond, or rejects the action.</exception>
     public async Task PassOnAsync(string name, string path)
     {
         if (UrlOf(name) is not { } url
@@ -118,7 +121,7 @@ internal sealed class LabNews : IDisposable
         {
             foreach (var gone in _missed.Keys.Where(name => !others.Contains(name)).ToArray())
             {
-                _missed.Remove(gone); // It is no member any more.
+                _missed.Remove(gone); // The node is no longer a member.
             }
 
             return [.. _missed.Keys];
@@ -136,7 +139,7 @@ internal sealed class LabNews : IDisposable
         }
     }
 
-    /// <param name="changes">How many the body tells of.</param>
+    /// <param name="changes">The version of the fault list in the body.</param>
     private async Task<NodeView> TellAsync(string name, int changes, byte[] body, TimeSpan max)
     {
         var url = UrlOf(name);
@@ -161,7 +164,7 @@ internal sealed class LabNews : IDisposable
     {
         if (await SendAsync(url + Route, body, max).ConfigureAwait(false) is not { } answer)
         {
-            return null; // It is away; the one who asked is told so.
+            return null; // The caller reports the node as down.
         }
 
         if (answer.Status >= 400)
@@ -192,7 +195,7 @@ internal sealed class LabNews : IDisposable
         }
     }
 
-    /// <summary>Null when there was no answer in time.</summary>
+    /// <summary>Posts a request; returns null if it fails or times out.</summary>
     private async Task<(int Status, byte[] Body)?> SendAsync(string url, byte[] body, TimeSpan max)
     {
         using var limit = new CancellationTokenSource(max);
@@ -224,7 +227,9 @@ internal sealed class LabNews : IDisposable
         }
     }
 
-    /// <summary>Remembered: a node that is away does not tell it again.</summary>
+    /// <summary>
+    /// Returns a node's last known client URL. It is cached, because a node that is down cannot announce it.
+    /// </summary>
     private string? UrlOf(string name)
     {
         var url = _lab.UrlOf(name);

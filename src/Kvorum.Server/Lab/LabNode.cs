@@ -5,8 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// This node's Raft, which a lab stops and opens again from its directory, as a process would that ends and starts,
-/// while HTTP stays up.
+/// Stops this node's Raft and reopens it from its data directory, like a process restart, while HTTP stays up.
 /// </summary>
 internal sealed class LabNode : IDisposable
 {
@@ -18,7 +17,7 @@ internal sealed class LabNode : IDisposable
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isClosed;
 
-    /// <param name="host">Its node is open.</param>
+    /// <param name="host">A host whose node is already open.</param>
     public LabNode(FaultLab lab, INodeHost host, ServerContext context, ILogger logger)
     {
         _lab = lab;
@@ -30,17 +29,17 @@ internal sealed class LabNode : IDisposable
 
     public bool IsRunning { get; private set; } = true;
 
-    /// <summary>The server stops: faults have no effect any more.</summary>
+    /// <summary>Whether the server is shutting down, after which faults have no effect.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>Why it could not be opened again; null when it could.</summary>
+    /// <summary>The reason why reopening the node failed; null if it did not.</summary>
     public string? Problem { get; private set; }
 
-    /// <summary>Ends when the node stopped by itself, and not because the lab let its disk fail.</summary>
+    /// <summary>Fails if the node stops with an error that the lab did not inject.</summary>
     public Task Stopped => _stopped.Task;
 
     /// <summary>
-    /// Stops or opens it as the faults say; completes when it is so, or when <see cref="Problem"/> says why not.
+    /// Stops or reopens the node as the faults require. If reopening fails, it sets <see cref="Problem"/>.
     /// </summary>
     public async Task FollowAsync()
     {
@@ -60,7 +59,7 @@ internal sealed class LabNode : IDisposable
 
     public void Campaign(bool skipsPreVote) => _host.Node.Campaign(skipsPreVote);
 
-    /// <summary>The server stops: from now on it alone decides about the node.</summary>
+    /// <summary>Returns control of the node to the server, which is shutting down.</summary>
     /// <returns>Whether the node runs and must be closed.</returns>
     public async Task<bool> LeaveAsync()
     {
@@ -81,7 +80,8 @@ internal sealed class LabNode : IDisposable
         _context.Lifetime.EndNodeStreams();
         try
         {
-            await _host.CloseAsync(TimeSpan.Zero).ConfigureAwait(false); // The others must notice by themselves.
+            // No leadership transfer: the other nodes must detect the failure themselves.
+            await _host.CloseAsync(TimeSpan.Zero).ConfigureAwait(false);
         }
         catch (IOException error)
         {
@@ -125,13 +125,13 @@ internal sealed class LabNode : IDisposable
         _logger.LabNodeNotOpened(_context.Options.Name, error.Message);
     }
 
-    /// <summary>A node that stops by itself ends its process, unless that is what the lab wanted to show.</summary>
+    /// <summary>Waits for the node to stop. A failure ends the process, unless the lab injected it.</summary>
     private async Task WatchAsync(KvorumNode node)
     {
         await node.Stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (node.Stopped.Exception?.GetBaseException() is not { } failure)
         {
-            return; // As it was asked to.
+            return; // The node was stopped on request.
         }
 
         if (!_lab.Disk.HasFailed)
@@ -153,6 +153,6 @@ internal sealed class LabNode : IDisposable
             _turn.Release();
         }
 
-        await FollowAsync().ConfigureAwait(false); // Healed meanwhile?
+        await FollowAsync().ConfigureAwait(false); // Reopen the node if the fault has ended meanwhile.
     }
 }

@@ -7,14 +7,14 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// A page may speak only with the node that served it. So that people can see how each node answers, this one hands on
-/// requests about keys, and nothing else, to members of the cluster, and tells the answer as it came.
+/// Proxies the dashboard's key requests, and no others, to a chosen member and returns its response. This lets users
+/// see how each node responds while the page talks only to its own node.
 /// </summary>
 internal sealed class LabRequests(FaultLab lab, HttpClient http)
 {
     private static readonly string[] Methods = ["GET", "PUT", "POST", "DELETE"];
 
-    /// <summary>What an answer tells about keys beside its body, in small letters.</summary>
+    /// <summary>The response headers to pass back, in lower case.</summary>
     private static readonly string[] Headers =
     [
         "etag", "x-kvorum-revision", "x-kvorum-create-revision", "x-kvorum-version",
@@ -47,7 +47,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
             }
             catch (HttpRequestException error)
             {
-                // Who could not connect has not sent anything.
+                // If connecting failed, the request was not sent.
                 var isSent = error.HttpRequestError is not (HttpRequestError.ConnectionError
                     or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError);
                 throw new ProblemException(
@@ -82,7 +82,10 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         });
     }
 
-    /// <summary>The membership may name any address: nothing is sent to one where no node has answered.</summary>
+    /// <summary>
+    /// Checks that a lab node has responded at the member's URL before proxying to it, because the membership may
+    /// contain any address.
+    /// </summary>
     private async Task RequireNodeAsync(string node)
     {
         if (node == lab.Name || IsProven())
@@ -120,7 +123,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
             throw JsonInput.Wrong("node", $"the name of a node ({string.Join(", ", lab.Names)})");
         }
 
-        // Not cleaned: a key may be "..", or hold two slashes.
+        // Do not normalize the path: a key may be ".." or contain "//".
         var uri = new Uri(url + path, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
         var request = new HttpRequestMessage(new HttpMethod(method), uri);
         if (root.TryGetProperty("body", out var body) && body.ValueKind is not JsonValueKind.Null)

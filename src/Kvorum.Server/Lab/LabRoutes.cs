@@ -6,10 +6,10 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// <c>/lab/…</c>: breaking the cluster on purpose. Any node takes any request and tells the others; answers name those
-/// that did not hear it (<c>missed</c>), which will when they are back.
+/// The fault injection API, <c>/lab/…</c>. Any node accepts any request and notifies the others. Responses list
+/// unreachable nodes as <c>missed</c>; those are updated when they return.
 /// </summary>
-/// <param name="members">For questions to other nodes.</param>
+/// <param name="members">The client for requests to other nodes.</param>
 internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient members)
 {
     private const string PageOwner = "page";
@@ -18,7 +18,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private readonly LabDoor _door = new(lab.Options, origins);
     private readonly LabRequests _requests = new(lab, members);
 
-    /// <param name="routes">Null on a node without a lab, which says so in response to every method.</param>
+    /// <param name="routes">
+    /// Null if the lab is disabled, in which case every route responds with an explanation.
+    /// </param>
     public static RestRoute[] Routes(LabRoutes? routes)
     {
         return
@@ -102,14 +104,14 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await AnswerEndedAsync(http, ended, others).ConfigureAwait(false);
     }
 
-    /// <summary>A page's request about a key, for another node.</summary>
+    /// <summary>Proxies a key request from the dashboard to another node.</summary>
     private Task PostRequestAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         return _requests.HandOnAsync(http);
     }
 
-    /// <summary>One more node, which joins the cluster: its name is the first that is free.</summary>
+    /// <summary>Asks the process owner to add a node, under the first unused name.</summary>
     private async Task PostAddAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
@@ -127,7 +129,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             .ConfigureAwait(false);
     }
 
-    /// <summary>What is done to one node: <c>/lab/nodes/{name}/{action}</c>.</summary>
+    /// <summary>Performs an action on one node: <c>/lab/nodes/{name}/{action}</c>.</summary>
     private async Task PostNodeAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
@@ -159,7 +161,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         }
     }
 
-    /// <summary><c>/stop</c>: Raft of this node.</summary>
+    /// <summary><c>/stop</c>: stops this node's Raft.</summary>
     private async Task StopAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
@@ -168,7 +170,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await AnswerOkAsync(http).ConfigureAwait(false);
     }
 
-    /// <summary><c>/start</c>: the same node again.</summary>
+    /// <summary><c>/start</c>: restarts this node's Raft.</summary>
     private async Task StartAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
@@ -177,7 +179,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await AnswerOkAsync(http).ConfigureAwait(false);
     }
 
-    /// <summary>Another node tells what it knows, and hears what this one knows.</summary>
+    /// <summary>Merges another node's faults, and responds with this node's.</summary>
     private async Task PostNewsAsync(HttpContext http, RequestTarget target)
     {
         _door.CheckNode(http);
@@ -185,7 +187,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         if (lab.Merge(document.RootElement))
         {
-            await lab.SettleAsync().ConfigureAwait(false); // So that the one who asked sees what follows.
+            await lab.SettleAsync().ConfigureAwait(false); // Wait, so that the response shows the effect.
         }
 
         using var body = new ResponseBuffer();
@@ -195,7 +197,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    /// <summary>Null when there is none.</summary>
+    /// <summary>Parses the request's JSON body; null if it has none.</summary>
     private static async Task<JsonDocument?> BodyOfAsync(HttpContext http) =>
         http.Request.ContentType is null && http.Request.ContentLength is null or 0
             ? null
@@ -220,7 +222,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         await AnswerAsync(http, FaultJson.ReportOf(fault), others, StatusOf(fault)).ConfigureAwait(false);
     }
 
-    /// <summary>Begins a fault, tells the others, and waits until it is so here.</summary>
+    /// <summary>Starts a fault, notifies the other nodes, and waits for it to take effect here.</summary>
     private async Task<(Fault Fault, NodeView[] Others)> MakeAsync(FaultWish wish)
     {
         if (wish.Fault.Kind.NeedsOwner)
@@ -232,14 +234,14 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             Problem.FaultRefused,
             $"Faults: at most {LabLimits.FaultsMax} can be active at once. End one, or heal all.");
 
-        // Whoever is killed or paused hears of it when it is back.
+        // Nodes that are about to be killed or paused are notified when they return.
         var others = await lab.News.TellAllAsync(LabLimits.TellMax, fault.Kind.NeedsOwner ? fault.Nodes : null)
             .ConfigureAwait(false);
         await lab.SettleAsync().ConfigureAwait(false);
         return (fault, others);
     }
 
-    /// <summary>After the answer: the node that is killed may be this one.</summary>
+    /// <summary>Requests a kill or pause after the response is sent, because the target may be this node.</summary>
     private void AskOwner(HttpContext http, Fault fault) => http.Response.OnCompleted(() =>
     {
         lab.Owner.Do(fault);

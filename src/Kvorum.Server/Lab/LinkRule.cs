@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Lab;
 
-/// <summary>What the faults there are make of one direction of a link.</summary>
+/// <summary>The combined effect of the active faults on one direction of a link.</summary>
 internal sealed record LinkRule
 {
     public static readonly LinkRule Free = new();
@@ -9,16 +9,16 @@ internal sealed record LinkRule
 
     public TimeSpan Delay { get; private init; }
 
-    /// <summary>From 0 for none to 1 for all.</summary>
+    /// <summary>The fraction of messages to drop, from 0 to 1.</summary>
     public double DropShare { get; private init; }
 
-    /// <summary>Null: any.</summary>
+    /// <summary>The bandwidth limit; null if there is none.</summary>
     public double? BytesPerSecond { get; private init; }
 
     /// <summary>Faults that drop a number of messages each.</summary>
     public IReadOnlyList<Fault> DropNext { get; private init; } = [];
 
-    /// <summary>Nothing waits under this rule.</summary>
+    /// <summary>Whether messages are sent without delay.</summary>
     public bool IsAtOnce => Delay == TimeSpan.Zero && BytesPerSecond is null;
 
     public static LinkRule Of(IEnumerable<Fault> active, string from, string to)

@@ -3,14 +3,14 @@ using System.Text.Json.Nodes;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Whoever started the processes of the cluster, for what no node can do to itself: one line for each wish, such as
+/// Asks the program that started the nodes to kill, pause or start them. Each request is one line of JSON, such as
 /// <c>{"lab":"kill","node":"n3","owner":"page"}</c>.
 /// </summary>
 internal sealed class ProcessOwner(Action<string>? ask)
 {
     public bool IsThere => ask is not null;
 
-    /// <summary>A pause or a kill begins.</summary>
+    /// <summary>Requests the pause or kill that a fault needs, if any.</summary>
     public void Do(Fault fault)
     {
         if (fault.Kind.NeedsOwner)

@@ -1,7 +1,7 @@
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// The clock that a node counts its ticks by: runs faster or slower than the real one, and never jumps. Thread-safe.
+/// A clock for a node's ticks that can run faster or slower than real time, but never jumps. Thread-safe.
 /// </summary>
 internal sealed class SkewedClock(TimeProvider time) : TimeProvider
 {
@@ -14,7 +14,7 @@ internal sealed class SkewedClock(TimeProvider time) : TimeProvider
 
     public override TimeZoneInfo LocalTimeZone => time.LocalTimeZone;
 
-    /// <summary>How many times as fast it runs from now on.</summary>
+    /// <summary>The clock's speed from now on, relative to real time.</summary>
     public double Factor
     {
         set
@@ -37,7 +37,7 @@ internal sealed class SkewedClock(TimeProvider time) : TimeProvider
         }
     }
 
-    /// <summary>The date is the real one.</summary>
+    /// <summary>Returns the real time; only timestamps are skewed.</summary>
     public override DateTimeOffset GetUtcNow() => time.GetUtcNow();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>

@@ -3,31 +3,33 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Keys in the mirror that end with a lease, and when Redis would end them by itself.</summary>
+/// <summary>Tracks the mirrored keys that have a lease, and their expiry times in Redis.</summary>
 /// <remarks>
-/// While the node lives, the cluster alone decides when a lease is over; Redis is told to forget its keys some seconds
-/// later, and that is put off for as long as they are there. When the node is gone they end by themselves.
+/// While the node runs, only the cluster decides when a lease expires. Each key's TTL in Redis is a few seconds longer
+/// than its lease's, and is extended while the key exists. If the node dies, Redis expires the keys itself.
 /// </remarks>
 internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
 {
     private readonly SortedDictionary<byte[], long> _leases = new(ByteArrayOrder.Instance);
     private readonly Dictionary<long, Lease> _keys = [];
 
-    /// <summary>Whose end is to be put off, with the lease they were on when that was found.</summary>
+    /// <summary>The keys whose TTL must be extended, each with the lease it had when it was queued.</summary>
     private readonly Queue<(byte[] Key, long Lease)> _due = new();
 
-    /// <summary>Every leased key in the mirror is here.</summary>
+    /// <summary>Whether all leased keys in the mirror are tracked.</summary>
     public bool IsComplete { get; set; }
 
     public bool IsEmpty => _leases.Count == 0;
 
     public bool HasDue => _due.Count > 0;
 
-    /// <summary>What is left of a key's time in Redis when it is written now.</summary>
+    /// <summary>
+    /// The TTL to set in Redis for a key with this lease: the lease's remaining time plus a grace period.
+    /// </summary>
     public long MillisecondsLeft(long lease) =>
         (kvorum.LeaseSecondsLeft(lease) * 1_000) + (long)MirrorLimits.LeaseGrace.TotalMilliseconds;
 
-    /// <summary>A key was written with this lease; 0 for none, and for a key that is gone.</summary>
+    /// <summary>Records a key's lease. Pass 0 if the key has no lease or was deleted.</summary>
     public void Note(byte[] key, long lease)
     {
         if (_leases.TryGetValue(key, out var former))
@@ -58,8 +60,8 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
     }
 
     /// <summary>
-    /// The next keys that Redis would end too soon, with the milliseconds they have. The rest of them comes with the
-    /// next calls, before any key comes a second time.
+    /// Returns the next batch of keys whose TTL must be extended, with their new TTL. All due keys are returned before
+    /// any is repeated.
     /// </summary>
     public IReadOnlyList<(byte[] Key, long Milliseconds)> TakeDue()
     {
@@ -80,7 +82,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
         return taken;
     }
 
-    /// <summary>Nobody knows what Redis was told last: the end of each key is put off anew.</summary>
+    /// <summary>Marks every TTL as due for extension, because the values in Redis are unknown.</summary>
     public void Distrust()
     {
         _due.Clear();
@@ -90,7 +92,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
         }
     }
 
-    /// <summary>All keys will be written anew.</summary>
+    /// <summary>Forgets all keys, before a full resynchronisation.</summary>
     public void Clear()
     {
         _due.Clear();
@@ -101,7 +103,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
 
     private long Now => (long)time.GetElapsedTime(0).TotalMilliseconds;
 
-    /// <summary>As soon as half of what they have beyond their lease's time is used up.</summary>
+    /// <summary>Queues the keys that have used up half of their grace period.</summary>
     private void FindDue()
     {
         var graceMin = (long)MirrorLimits.LeaseGrace.TotalMilliseconds / 2;
@@ -123,7 +125,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
 
     private sealed class Lease
     {
-        /// <summary>When the first of its keys ends in Redis, in milliseconds of this process's clock.</summary>
+        /// <summary>When the lease's first key expires in Redis, in milliseconds of the monotonic clock.</summary>
         public long EndsAt { get; set; }
 
         public SortedSet<byte[]> Keys { get; } = new(ByteArrayOrder.Instance);

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Where a mirror pins up its picture. One writer; any thread reads.</summary>
+/// <summary>Publishes the mirror's status. It has one writer, and any thread may read.</summary>
 internal sealed class MirrorBoard(string target)
 {
     private MirrorStatus _current = new(target);
@@ -8,12 +8,14 @@ internal sealed class MirrorBoard(string target)
 
     public MirrorStatus Current => Volatile.Read(ref _current);
 
-    /// <summary>Comparisons that somebody has asked for so far.</summary>
+    /// <summary>The number of comparisons requested so far.</summary>
     public long Asked => Volatile.Read(ref _asked);
 
     public void Update(Func<MirrorStatus, MirrorStatus> change) => Volatile.Write(ref _current, change(Current));
 
-    /// <summary>Asks for a comparison that begins after now.</summary>
-    /// <returns>Its number, or a higher one, will be that of <see cref="MirrorStatus.LastComparison"/>.</returns>
+    /// <summary>Requests a comparison that starts after this call.</summary>
+    /// <returns>
+    /// The request's number. It is done once <see cref="MirrorStatus.LastComparison"/> has at least that number.
+    /// </returns>
     public long AskForComparison() => Interlocked.Increment(ref _asked);
 }

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Records in the data directory that this node has written a mirror to a target. Redis may evict the keys that say
-/// so, also while the node is down. The file is not synced: its loss can only make the mirror more cautious.
+/// Records in the data directory that this node has written a mirror to a target, because Redis may evict the mirror's
+/// metadata keys, even while the node is down. The file is not synced: losing it only makes the mirror more cautious.
 /// </summary>
 internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
 {

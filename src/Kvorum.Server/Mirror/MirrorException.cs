@@ -1,21 +1,22 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Why a mirror cannot go on as it was; it tries again by itself.</summary>
-/// <param name="message">What was found, and what helps.</param>
+/// <summary>An error that ends a mirror session. The mirror retries automatically.</summary>
+/// <param name="message">The problem and its remedy.</param>
 internal sealed class MirrorException(MirrorState state, string message) : Exception(message)
 {
     public MirrorState State { get; } = state;
 
-    /// <summary>There is nothing to wait for: it begins anew at once.</summary>
+    /// <summary>Whether the mirror can simply restart, rather than wait for a problem to be fixed.</summary>
     public bool IsBeginning { get; init; }
 
-    /// <summary>What stands in the mirror cannot be continued: all is written anew.</summary>
+    /// <summary>Whether the mirror cannot resume from its revision, so that all keys must be rewritten.</summary>
     public bool LostPlace { get; init; }
 
     /// <summary>Explains an error response of Redis.</summary>
     public static MirrorException OfRedis(string error, string rejected = "a command")
     {
-        error = error.Split(", with args")[0]; // An unknown command is echoed with its password or value.
+        // Redis echoes an unknown command's arguments, which may be a password or a value.
+        error = error.Split(", with args")[0];
         var code = error.Split(' ')[0];
         var isClusterMode = code is "CROSSSLOT" or "ASK" or "CLUSTERDOWN" or "TRYAGAIN"
             || Has("MOVED ") || Has("in cluster mode");

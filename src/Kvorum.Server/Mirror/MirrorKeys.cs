@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>How keys of the cluster are called in Redis, and what the mirror writes beside them.</summary>
+/// <summary>Maps the cluster's keys to Redis keys, and names the mirror's metadata keys.</summary>
 internal sealed class MirrorKeys
 {
     private static readonly byte[] OwnWord = "kvorum:mirror:"u8.ToArray();
@@ -25,46 +25,48 @@ internal sealed class MirrorKeys
         Pattern = [.. PatternOf(_prefix), (byte)'*'];
     }
 
-    /// <summary>Whose data it is: 16 hexadecimal digits.</summary>
+    /// <summary>The key that holds the cluster id, as 16 hexadecimal digits.</summary>
     public byte[] Cluster { get; }
 
-    /// <summary>Which node writes: its name and id.</summary>
+    /// <summary>The key that holds the writing node's name and id.</summary>
     public byte[] Node { get; }
 
-    /// <summary>Drawn by each process that writes: whoever finds another one has lost its place.</summary>
+    /// <summary>
+    /// The key that holds the writing process's random token. A writer that finds another token has been replaced.
+    /// </summary>
     public byte[] Session { get; }
 
-    /// <summary>There for as long as somebody writes.</summary>
+    /// <summary>An expiring key that exists while a writer is active.</summary>
     public byte[] Alive { get; }
 
-    /// <summary>The revision that all keys have; not there while some are written anew.</summary>
+    /// <summary>The key that holds the mirror's revision. It is absent while keys are being rewritten.</summary>
     public byte[] Revision { get; }
 
     /// <summary>
-    /// The revision that all keys without a lease have; there while only those with one are written anew.
+    /// The key that holds the revision of all unleased keys. It exists while only the leased keys are being rewritten.
     /// </summary>
     public byte[] UnleasedRevision { get; }
 
-    /// <summary>Everything up to this log index is in the mirror.</summary>
+    /// <summary>The key that holds the log index up to which the mirror is complete.</summary>
     public byte[] AppliedIndex { get; }
 
-    /// <summary>The node's state hash at that index: 16 hexadecimal digits.</summary>
+    /// <summary>The key that holds the node's state hash at the applied index, as 16 hexadecimal digits.</summary>
     public byte[] StateHash { get; }
 
-    /// <summary>For SCAN: what the mirror may touch.</summary>
+    /// <summary>The SCAN pattern for all keys that the mirror manages.</summary>
     public byte[] Pattern { get; }
 
     public bool HasPrefix => _prefix.Length > 0;
 
     public byte[] Of(ReadOnlySpan<byte> key) => [.. _prefix, .. key];
 
-    /// <summary>The cluster's key of a name in Redis that fits <see cref="Pattern"/>.</summary>
+    /// <summary>Converts a Redis key that matches <see cref="Pattern"/> to the cluster's key.</summary>
     public ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> name) => name[_prefix.Length..];
 
-    /// <summary>Whether a name in Redis is one of the mirror's own notes.</summary>
+    /// <summary>Whether a Redis key is one of the mirror's metadata keys.</summary>
     public bool IsOwn(ReadOnlySpan<byte> name) => name.StartsWith(_ownPrefix);
 
-    /// <summary>Keys that would be taken for the mirror's notes are left out.</summary>
+    /// <summary>Whether a key is mirrored. Keys that would collide with the metadata keys are not.</summary>
     public static bool IsMirrored(ReadOnlySpan<byte> key) => !key.StartsWith(OwnWord);
 
     private byte[] Own(ReadOnlySpan<byte> name) => [.. _ownPrefix, .. name];

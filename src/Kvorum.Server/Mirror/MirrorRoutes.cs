@@ -8,7 +8,7 @@ internal sealed class MirrorRoutes(MirrorBoard? mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
 
-    /// <summary>Answers at once; the status tells what came of it.</summary>
+    /// <summary>Schedules a comparison and responds at once. The result appears in the node's status.</summary>
     private async Task PostAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);

@@ -5,14 +5,16 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>What is found in Redis, whose it is, and where the mirror goes on.</summary>
+/// <summary>
+/// The start of a session: checks who owns the data in Redis, and then resumes or rewrites the mirror.
+/// </summary>
 internal sealed partial class MirrorSession
 {
     private static readonly TimeSpan ConfirmMax = TimeSpan.FromSeconds(5);
 
     private string ClusterId => $"{_kvorum.Status.ClusterId:x16}";
 
-    /// <summary>From now on the session's key is watched.</summary>
+    /// <summary>Reads the mirror's metadata, and starts to WATCH the session key.</summary>
     private async Task<Found> LookAsync(CancellationToken cancel)
     {
         _requests.Clear();
@@ -26,7 +28,10 @@ internal sealed partial class MirrorSession
         return new Found(notes[0], session, notes[2], revision, notes[5]);
     }
 
-    /// <summary>Nobody's data is deleted because somebody mistyped a URL.</summary>
+    /// <summary>
+    /// Throws if another node mirrors here or, without takeover, if Redis holds foreign data. A mistyped URL must not
+    /// delete that data.
+    /// </summary>
     private async Task RequireOwnAsync(Found found, CancellationToken cancel)
     {
         var self = Encoding.UTF8.GetString(Self());
@@ -76,9 +81,12 @@ internal sealed partial class MirrorSession
         _board.Update(status => status with { EvictionPolicy = policy });
     }
 
-    /// <summary>A key in the mirror's place that this node cannot have written; null when there is none.</summary>
+    /// <summary>
+    /// Returns a key under the mirror's prefix that this node cannot have written; null if there is none.
+    /// </summary>
     /// <remarks>
-    /// A mirror whose notes were evicted may hold keys that were deleted since; most of its keys are still the store's.
+    /// A mirror whose metadata was evicted may hold keys that the cluster has since deleted. It is accepted if most of
+    /// its keys are still in the store.
     /// </remarks>
     private async Task<string?> FindForeignAsync(Found found, CancellationToken cancel)
     {
@@ -114,10 +122,10 @@ internal sealed partial class MirrorSession
         return knownSurplus > 0 ? null : foreign;
     }
 
-    /// <summary>Whether what stands in Redis is a moment of this cluster from which history leads to now.</summary>
+    /// <summary>Whether Redis holds a revision of this cluster from which the history can be replayed.</summary>
     private async Task<bool> CanContinueAsync(Found found, CancellationToken cancel)
     {
-        // A cluster that was created again has the same id, but none of its directories has written this mirror.
+        // Also require the local claim: a recreated cluster has the same id, but has not written this mirror.
         if (found.Revision == 0 || found.Cluster != ClusterId || !_claim.IsMade())
         {
             return false;
@@ -128,7 +136,8 @@ internal sealed partial class MirrorSession
             return found.Revision >= _kvorum.Status.CompactedRevision;
         }
 
-        // This node has just started and is behind; or the cluster began anew, and never was there.
+        // Redis is ahead. Either this node has just started and lags, or the cluster was reset and never had that
+        // revision.
         return found.Revision <= (await CatchUpAsync(cancel).ConfigureAwait(false)).Revision;
     }
 
@@ -136,8 +145,8 @@ internal sealed partial class MirrorSession
         _kvorum.ReadAsync(new RangeQuery(new byte[1], default), Consistency.Linearizable, ConfirmMax, cancel);
 
     /// <summary>
-    /// Goes on where the mirror was. While nobody put it off, Redis may have ended keys whose leases live: without
-    /// them it is not whole.
+    /// Resumes at the revision stored in Redis. No TTL was extended during the pause, so Redis may have expired keys
+    /// with live leases. The mirror is incomplete until they are rewritten.
     /// </summary>
     private async Task ContinueAsync(Found found, CancellationToken cancel)
     {
@@ -151,7 +160,7 @@ internal sealed partial class MirrorSession
             Add("DEL", _keys.Revision, _keys.AppliedIndex, _keys.StateHash);
         }
 
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false); // Is there room?
+        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false); // Fails if Redis is still full.
         _logger.MirrorContinues(_target.ToString(), _revision);
         if (!_leased.IsComplete)
         {
@@ -168,8 +177,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Removes what is gone from the cluster, then begins to write all there is. In this order because a full server
-    /// allows only that one.
+    /// Starts a full resynchronisation. It deletes obsolete keys before writing any, because a full server accepts only
+    /// deletions.
     /// </summary>
     private async Task BeginFillingAsync(CancellationToken cancel)
     {
@@ -204,7 +213,7 @@ internal sealed partial class MirrorSession
         _progressAt = _sweptSince = _time.GetTimestamp();
     }
 
-    /// <summary>From now on this process writes, and whoever did before notices.</summary>
+    /// <summary>Writes this process's session token, which fences off any previous writer.</summary>
     private async Task ClaimAsync(CancellationToken cancel)
     {
         _claim.Make();
@@ -217,9 +226,11 @@ internal sealed partial class MirrorSession
         await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
     }
 
-    /// <summary>The notes that stand in Redis.</summary>
+    /// <summary>The mirror's metadata as found in Redis.</summary>
     /// <param name="Cluster">Null when there is no mirror, or Redis evicted the key.</param>
-    /// <param name="Alive">Who writes there, and did so seconds ago; null for nobody.</param>
-    /// <param name="Revision">Of all keys, but perhaps for those with a lease; 0 when some are not written yet.</param>
+    /// <param name="Alive">The node that wrote within the last few seconds; null if none did.</param>
+    /// <param name="Revision">
+    /// The mirror's revision, which leased keys may not have reached; 0 if the mirror is incomplete.
+    /// </param>
     private sealed record Found(string? Cluster, byte[]? Session, string? Alive, long Revision, string? Node);
 }

@@ -5,17 +5,17 @@ using Kvorum.Protocol.Resp;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Walks through all keys, a page between two batches of changes: to write them all, or to find what others changed.
-/// Each page is compared with the store as of the revision that the mirror has at that moment.
+/// Sweeps over all keys, to write them or to find changes made by other Redis clients. One page is handled between two
+/// batches of events, and is read from the store at the mirror's current revision.
 /// </summary>
 internal sealed partial class MirrorSession
 {
     private Sweep _sweep = Sweep.None;
 
-    /// <summary>The next key of the store.</summary>
+    /// <summary>The store key at which the next page starts.</summary>
     private byte[] _from = [0];
 
-    /// <summary>Where SCAN goes on.</summary>
+    /// <summary>The cursor of the next SCAN.</summary>
     private string _cursor = "0";
 
     private long _sweptSince;
@@ -33,17 +33,19 @@ internal sealed partial class MirrorSession
         /// <summary>Writes every key.</summary>
         Fill = 1,
 
-        /// <summary>Writes keys with a lease: they may have ended while nobody put it off.</summary>
+        /// <summary>
+        /// Rewrites the leased keys, which may have expired while their TTLs were not being extended.
+        /// </summary>
         Leases = 2,
 
-        /// <summary>Looks for keys that should not be there.</summary>
+        /// <summary>Deletes Redis keys that the store does not have.</summary>
         Foreign = 3,
 
         /// <summary>Compares every key.</summary>
         Compare = 4,
     }
 
-    /// <summary>Does the next page, when there is a reason to.</summary>
+    /// <summary>Handles the next page of the current sweep, or starts a comparison if one is due.</summary>
     /// <returns>Whether there is more to do at once.</returns>
     private async Task<bool> SweepAsync(CancellationToken cancel)
     {
@@ -148,7 +150,7 @@ internal sealed partial class MirrorSession
                 Begin();
                 Add("DEL", _keys.UnleasedRevision);
                 await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
-                BeginComparing(); // Nobody knows what happened while this node was away.
+                BeginComparing(); // Redis may have been changed while this node was disconnected.
                 break;
         }
     }
@@ -169,7 +171,7 @@ internal sealed partial class MirrorSession
         }
     }
 
-    /// <summary>Writes those keys again that Redis does not have as the node has them.</summary>
+    /// <summary>Compares rows with Redis, and rewrites those that differ.</summary>
     private async Task CompareAsync(IReadOnlyList<KeyValue> rows, CancellationToken cancel)
     {
         if (rows.Count == 0)
@@ -177,7 +179,7 @@ internal sealed partial class MirrorSession
             return;
         }
 
-        // Others may have written values of any size there: one byte, or item, too many is enough to know.
+        // Other clients may have written huge values, so read only one byte or item more than expected.
         var lists = new List<string>?[rows.Count];
         _requests.Clear();
         for (var i = 0; i < rows.Count; i++)
@@ -196,7 +198,7 @@ internal sealed partial class MirrorSession
         int[] empty = [.. Enumerable.Range(0, rows.Count).Where(i => rows[i].Value.Length == 0)];
         foreach (var i in empty)
         {
-            Add("EXISTS", _keys.Of(rows[i].Key)); // A part of nothing looks like a part of no value.
+            Add("EXISTS", _keys.Of(rows[i].Key)); // GETRANGE cannot distinguish a missing key from an empty value.
         }
 
         var answers = await AskForValuesAsync(cancel).ConfigureAwait(false);
@@ -234,7 +236,7 @@ internal sealed partial class MirrorSession
         }
         catch (RespException error)
         {
-            // An item of a list may be of any size all the same. What is written without a look is right afterwards.
+            // A single list item can still be too large. A full resynchronisation overwrites it without reading it.
             throw LostPlace($"another client wrote a value that is too large to be compared ({error.Message})");
         }
     }
@@ -252,9 +254,11 @@ internal sealed partial class MirrorSession
         _ => "another value",
     };
 
-    /// <summary>Removes the keys of one step of SCAN that the store does not have.</summary>
-    /// <param name="revision">As of which; 0 for the newest.</param>
-    /// <returns>Where to go on; no number when the node, or the mirror, has to catch up first.</returns>
+    /// <summary>Runs one SCAN step, and deletes the keys that the store does not have.</summary>
+    /// <param name="revision">The revision to compare with; 0 for the newest.</param>
+    /// <returns>
+    /// The next cursor and the number of deleted keys, which is null if the node or the mirror must catch up first.
+    /// </returns>
     private async Task<(string Cursor, int? Removed)> RemoveForeignAsync(
         string cursor, long revision, CancellationToken cancel)
     {

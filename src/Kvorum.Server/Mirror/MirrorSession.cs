@@ -9,14 +9,14 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// A mirror for as long as one connection to its Redis server lasts: finds the place where it was, follows what the
-/// node applies, and compares. Whatever goes wrong ends it with an exception; what stands in Redis says where the next
-/// one goes on.
+/// Mirrors the store over one Redis connection: finds where to resume, writes the changes that the node applies, and
+/// periodically compares all keys. Any failure ends it with an exception, and the next session resumes from the
+/// metadata in Redis.
 /// </summary>
 /// <remarks>
-/// There is no queue of its own. The node's watcher holds some recent events and reads older ones from the store, so a
-/// slow Redis costs the node nothing. The key <see cref="MirrorKeys.Session"/> is watched (WATCH) at all times: when
-/// somebody else begins to write, or empties the database, the next transaction has no effect.
+/// It has no queue. The node's watcher holds recent events and reads older ones from the store, so a slow Redis costs
+/// the node nothing. <see cref="MirrorKeys.Session"/> is always under WATCH, so if another writer takes over or the
+/// database is flushed, the next transaction is aborted.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore holds no handle; a watcher may still release it.")]
 internal sealed partial class MirrorSession
@@ -35,18 +35,18 @@ internal sealed partial class MirrorSession
     private readonly SemaphoreSlim _told = new(0);
     private readonly LeasedKeys _leased;
 
-    /// <summary>Taken from the watcher; written are those before <see cref="_nextEvent"/>.</summary>
+    /// <summary>The events taken from the watcher. Those before <see cref="_nextEvent"/> have been written.</summary>
     private readonly List<KeyEvent> _events = [];
 
     private int _nextEvent;
 
-    /// <summary>Everything up to this revision was taken.</summary>
+    /// <summary>The revision up to which events have been taken from the watcher.</summary>
     private long _takenRevision;
 
-    /// <summary>What the session's key must hold, or nothing is written.</summary>
+    /// <summary>The expected value of the session key. Any other value ends the session.</summary>
     private byte[]? _fence;
 
-    /// <summary>All that was applied up to it is in Redis, but for what is still to be filled.</summary>
+    /// <summary>The revision that Redis has reached, except for keys that a sweep has yet to write.</summary>
     private long _revision;
 
     private ulong _notedIndex;
@@ -54,8 +54,8 @@ internal sealed partial class MirrorSession
     private long _tendedAt;
     private long _saidAliveAt;
 
-    /// <param name="token">Of this process: it goes on where it was after a broken connection.</param>
-    /// <param name="leased">What the sessions before this one knew.</param>
+    /// <param name="token">This process's session token, which stays the same across reconnections.</param>
+    /// <param name="leased">The leased keys, carried over from earlier sessions.</param>
     public MirrorSession(
         MirrorTarget target, IKvorum kvorum, MirrorBoard board, byte[] token, MirrorClaim claim, LeasedKeys leased,
         TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
@@ -73,8 +73,11 @@ internal sealed partial class MirrorSession
         _leased = leased;
     }
 
-    /// <param name="mustFill">Whatever stands in the mirror is written anew.</param>
-    /// <param name="size">When the server had no room for the last changes: it may have some for all there is.</param>
+    /// <param name="mustFill">Forces a full resynchronisation.</param>
+    /// <param name="size">
+    /// Set if Redis was full. If the store has shrunk since, a full resynchronisation may fit where replaying the
+    /// changes did not.
+    /// </param>
     public async Task RunAsync(bool mustFill, StoreSize? size, CancellationToken cancel)
     {
         var found = await LookAsync(cancel).ConfigureAwait(false);
@@ -109,13 +112,13 @@ internal sealed partial class MirrorSession
 
             if (!isBusy && await _told.WaitAsync(MirrorLimits.TendInterval, cancel).ConfigureAwait(false))
             {
-                _told.Release(); // For the next round, which asks without waiting.
+                _told.Release(); // Put the signal back for FollowAsync, which polls it.
             }
         }
     }
 
-    /// <summary>Writes what the node applied since, whole revisions as one transaction.</summary>
-    /// <returns>Whether there was something: there may be more.</returns>
+    /// <summary>Writes the next batch of changes, in whole revisions, as one transaction.</summary>
+    /// <returns>Whether anything was written, in which case more may be pending.</returns>
     private async Task<bool> FollowAsync(Watcher watcher, CancellationToken cancel)
     {
         if (_nextEvent == _events.Count
@@ -154,7 +157,7 @@ internal sealed partial class MirrorSession
             throw LostPlace($"history up to revision {progress.CompactedRevision} is compacted");
         }
 
-        // It was read in part only, and in that time as much came as was read: so the mirror would never catch up.
+        // If new revisions arrive at least as fast as the history is read, the mirror can never catch up.
         if (progress.IsFromStore && progress.Revision < newest && _sweep is not Sweep.Fill
             && _kvorum.Revision - newest >= progress.Revision - _revision)
         {
@@ -170,7 +173,7 @@ internal sealed partial class MirrorSession
         return _events.Count > 0;
     }
 
-    /// <summary>Whole revisions, about as many bytes as a page.</summary>
+    /// <summary>Returns the end of the next batch of events: about a page of bytes, in whole revisions.</summary>
     private int EndOfBatch()
     {
         var bytes = 0;
@@ -191,7 +194,7 @@ internal sealed partial class MirrorSession
         LostPlace = true,
     };
 
-    /// <summary>What is due although no key changes: leases that were renewed, the log index, a sign of life.</summary>
+    /// <summary>Does the periodic work: extends TTLs, and updates the log index and the liveness key.</summary>
     /// <returns>Whether there is more to do at once.</returns>
     private async Task<bool> TendAsync(CancellationToken cancel)
     {
@@ -211,8 +214,10 @@ internal sealed partial class MirrorSession
         return _leased.HasDue;
     }
 
-    /// <summary>Some leased keys get more time in Redis. Those that ended there during a pause are written.</summary>
-    /// <returns>Whether there were some.</returns>
+    /// <summary>
+    /// Extends the TTLs of a batch of leased keys, and rewrites those that have already expired in Redis.
+    /// </summary>
+    /// <returns>Whether any keys were due.</returns>
     private async Task<bool> PutOffEndsAsync(CancellationToken cancel)
     {
         var due = _leased.TakeDue();
@@ -290,10 +295,12 @@ internal sealed partial class MirrorSession
         }
     }
 
-    /// <summary>Ends the transaction and carries it out.</summary>
-    /// <param name="withNotes">Say also how far the mirror is; not when room is made in a full server.</param>
-    /// <returns>The answers to what it consists of.</returns>
-    /// <exception cref="MirrorException">It had no effect: no room, no right, or somebody else writes here.</exception>
+    /// <summary>Executes the transaction.</summary>
+    /// <param name="withNotes">
+    /// Whether to write the metadata too. False for pure deletions, which must work on a full server.
+    /// </param>
+    /// <returns>The responses to the transaction's commands.</returns>
+    /// <exception cref="MirrorException">Redis is full, denied a command, or has another writer.</exception>
     private async Task<IReadOnlyList<RespValue>> CommitAsync(bool withNotes, CancellationToken cancel)
     {
         if (withNotes)
@@ -307,7 +314,7 @@ internal sealed partial class MirrorSession
         var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         if (answers[^3].IsNull && await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false))
         {
-            // The missing key is watched again, so another writer would still be noticed.
+            // Retry. The evicted key is under WATCH again, so another writer would still be detected.
             answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         }
 
@@ -344,7 +351,9 @@ internal sealed partial class MirrorSession
             is { HasEvicted: true, EvictionPolicy: not null } report
         && report.HasKeys(_target.Database) && await HoldsOwnKeyAsync(cancel).ConfigureAwait(false);
 
-    /// <summary>False for a database that was flushed and is used by somebody else.</summary>
+    /// <summary>
+    /// Whether Redis holds any of the mirror's keys. False for a database that was flushed and reused.
+    /// </summary>
     private async Task<bool> HoldsOwnKeyAsync(CancellationToken cancel)
     {
         var cursor = "0";
@@ -364,7 +373,7 @@ internal sealed partial class MirrorSession
 
     private void Note()
     {
-        // Written every time, because Redis may have evicted them.
+        // These keys are written every time, because Redis may have evicted them.
         Add("MSET", _keys.Session, _token, _keys.Node, Self(), _keys.Cluster, ClusterId);
         _fence = _token;
         _saidAliveAt = _time.GetTimestamp();
@@ -389,8 +398,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// A picture of the node whose log index may be noted; null while there is no new one. Its revision is read after
-    /// its index: when the mirror has that revision, it has the index too.
+    /// Returns the node's status if the mirror has reached a new log index; otherwise null. The status reads its
+    /// revision after its index, so a mirror at that revision also covers the index.
     /// </summary>
     private NodeStatus? NewIndex() =>
         _isWhole && _kvorum.Status is var status && status.StateHashIndex > _notedIndex && status.Revision <= _revision
@@ -400,7 +409,7 @@ internal sealed partial class MirrorSession
     private bool IsFenced(RespValue session) =>
         _fence is null ? session.IsNull : !session.IsNull && session.Bytes.Span.SequenceEqual(_fence);
 
-    /// <summary>Reports the first error: that of EXEC only says that there was one.</summary>
+    /// <summary>Throws for the first error response, because EXEC's own error does not give the cause.</summary>
     private static void ThrowIfRejected(IEnumerable<RespValue> responses)
     {
         if (responses.FirstOrDefault(response => response.IsError) is { IsError: true } error)

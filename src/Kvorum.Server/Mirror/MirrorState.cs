@@ -1,26 +1,26 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Where a mirror stands.</summary>
+/// <summary>The state of a mirror.</summary>
 internal enum MirrorState
 {
-    /// <summary>It has not reached its Redis server yet.</summary>
+    /// <summary>The mirror has not connected to Redis yet.</summary>
     Connecting = 0,
 
     /// <summary>All keys are being written.</summary>
     Filling = 1,
 
-    /// <summary>It has every key, and each change as it comes.</summary>
+    /// <summary>The mirror is complete, and writes each change as it happens.</summary>
     Following = 2,
 
-    /// <summary>The Redis server does not answer.</summary>
+    /// <summary>The Redis server does not respond.</summary>
     Unreachable = 3,
 
-    /// <summary>The server answers, and cannot or must not be used; somebody has to do something.</summary>
+    /// <summary>The Redis server responds but cannot or must not be used. An operator must intervene.</summary>
     Refused = 4,
 
-    /// <summary>The server has no room.</summary>
+    /// <summary>The Redis server is out of memory.</summary>
     Full = 5,
 
-    /// <summary>This node cannot be read: it stops, or the cluster does not answer it.</summary>
+    /// <summary>This node cannot be read, because it is stopping or cannot reach a quorum.</summary>
     NodeAway = 6,
 }

@@ -1,43 +1,43 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>A picture of a mirror; counters since the process started.</summary>
+/// <summary>An immutable status of a mirror. Its counters start with the process.</summary>
 internal sealed record MirrorStatus(string Target)
 {
     public MirrorState State { get; init; }
 
-    /// <summary>What is wrong and what helps; null when nothing is.</summary>
+    /// <summary>The current problem and its remedy; null if there is none.</summary>
     public string? Problem { get; init; }
 
-    /// <summary>The server's maxmemory-policy when that lets keys vanish; null when it does not.</summary>
+    /// <summary>The server's maxmemory-policy if it allows eviction; otherwise null.</summary>
     public string? EvictionPolicy { get; init; }
 
-    /// <summary>All keys are as of this revision; 0 while it has none.</summary>
+    /// <summary>The revision that the mirror has reached; 0 while it is incomplete.</summary>
     public long Revision { get; init; }
 
-    /// <summary>Everything up to this log index is in it; 0 while that is not known.</summary>
+    /// <summary>The log index up to which the mirror is complete; 0 if unknown.</summary>
     public ulong AppliedIndex { get; init; }
 
-    /// <summary>The node's at that index.</summary>
+    /// <summary>The node's state hash at <see cref="AppliedIndex"/>.</summary>
     public ulong StateHash { get; init; }
 
-    /// <summary>Keys written since the resynchronisation under way began.</summary>
+    /// <summary>The number of keys written by the latest resynchronisation.</summary>
     public long KeysFilled { get; init; }
 
     /// <summary>Transactions that changed the mirror.</summary>
     public long Batches { get; init; }
 
-    /// <summary>How often all keys were written.</summary>
+    /// <summary>The number of completed full resynchronisations.</summary>
     public long Resynchronisations { get; init; }
 
-    /// <summary>How often it had to begin again: the server, its data or the node was gone.</summary>
+    /// <summary>The number of sessions that ended with an error.</summary>
     public long Failures { get; init; }
 
-    /// <summary>Keys that others had changed or deleted.</summary>
+    /// <summary>The number of keys rewritten because other clients changed or deleted them.</summary>
     public long Repaired { get; init; }
 
-    /// <summary>Keys that others had made.</summary>
+    /// <summary>The number of keys deleted because other clients created them.</summary>
     public long Removed { get; init; }
 
-    /// <summary>Null before the first.</summary>
+    /// <summary>The result of the last comparison; null before the first.</summary>
     public MirrorComparison? LastComparison { get; init; }
 }

@@ -136,7 +136,7 @@ internal sealed class RedisConnection : IDisposable
         }
         catch (IOException)
         {
-            // Reading fails too, but first it receives the server's reason.
+            // The following read fails too, but may first receive the server's error message.
         }
     }
 

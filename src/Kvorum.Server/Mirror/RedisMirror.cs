@@ -8,8 +8,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Keeps a Redis server equal to what this node has applied, for as long as the node runs. Whatever happens to that
-/// server, the node only notes it, and tries again.
+/// Keeps a Redis server in sync with this node's applied state. Redis failures never affect the node: they are reported
+/// and retried.
 /// </summary>
 internal sealed class RedisMirror(
     MirrorTarget target, IKvorum kvorum, TimeSpan compareInterval, Func<CancellationToken> nodeStreamsEnd,
@@ -25,7 +25,7 @@ internal sealed class RedisMirror(
 
     public MirrorBoard Board { get; } = new(target.ToString());
 
-    /// <summary>The mirror that the options ask for; null when they do not.</summary>
+    /// <summary>Creates the configured mirror; null if there is none.</summary>
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
         ? new RedisMirror(
             MirrorTarget.Parse(url), context.Gate.ForServer(), context.Options.MirrorCompareInterval,
@@ -33,13 +33,13 @@ internal sealed class RedisMirror(
             context.Time)
         : null;
 
-    /// <summary>Comes back when asked to stop; what stands in Redis stays there.</summary>
+    /// <summary>Runs until it is stopped, and leaves the data in Redis.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
         {
-            // It is never told anything. While somebody watches, the node keeps its recent events: after a short pause
-            // the mirror goes on with them, and need not read the store's history.
+            // This watcher never receives events, but makes the node keep its recent ones. After a short outage, the
+            // mirror resumes from those instead of reading the store's history.
             using var keeper = kvorum.Watch(new WatchOptions(new byte[1], default, long.MaxValue), static _ => { });
             while (true)
             {
@@ -47,7 +47,7 @@ internal sealed class RedisMirror(
                 await Task.Delay(_pause, time, stop).ConfigureAwait(false);
             }
         }
-#pragma warning disable CA1031 // The server stops: whatever that broke must not keep it from its own end.
+#pragma warning disable CA1031 // Errors during shutdown must not keep the server from stopping.
         catch (Exception) when (stop.IsCancellationRequested)
 #pragma warning restore CA1031
         {
@@ -66,7 +66,7 @@ internal sealed class RedisMirror(
             var size = before.State is MirrorState.Full ? _size : null;
             await session.RunAsync(mustFill, size, end.Token).ConfigureAwait(false);
         }
-#pragma warning disable CA1031 // A mirror never harms its node, whatever comes out of it: it is told, and begins again.
+#pragma warning disable CA1031 // No mirror error may harm the node, so report it and retry.
         catch (Exception error) when (!stop.IsCancellationRequested)
 #pragma warning restore CA1031
         {
@@ -112,7 +112,7 @@ internal sealed class RedisMirror(
         }
     }
 
-    /// <summary>What a failure means for whoever runs the Redis server; null for one that nobody expected.</summary>
+    /// <summary>Translates an expected failure into an error for the operator; null for an unexpected one.</summary>
     private static MirrorException? Known(Exception error) => error switch
     {
         RespException => new MirrorException(MirrorState.Refused, $"not a Redis server. {error.Message}"),

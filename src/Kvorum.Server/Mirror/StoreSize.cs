@@ -4,12 +4,12 @@ using Kvorum.Node;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Whether all there is takes no more room by now than the picture that a full Redis server holds. To find out is to
-/// look at every row, so that is done seldom.
+/// Checks whether the store's current data is no larger than the revision that a full Redis server holds. The check
+/// scans every row, so it is throttled.
 /// </summary>
 internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
 {
-    /// <summary>After each count there is a pause so many times as long.</summary>
+    /// <summary>The pause after each scan, as a multiple of the scan's duration.</summary>
     private const int PauseFactor = 20;
 
     private long _pictureRevision;
@@ -18,7 +18,7 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
     private long _countedAt;
     private TimeSpan _pause;
 
-    /// <param name="revision">The picture's.</param>
+    /// <param name="revision">The revision that Redis holds.</param>
     public bool HasShrunkSince(long revision, CancellationToken cancel)
     {
         var newest = kvorum.Revision;
@@ -44,7 +44,9 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
         return now <= _pictureBytes;
     }
 
-    /// <summary>Bytes of all keys and values as of a revision, or more than the limit.</summary>
+    /// <summary>
+    /// Sums the bytes of all keys and values at a revision, stopping early once the limit is exceeded.
+    /// </summary>
     /// <returns>Null when the revision is compacted.</returns>
     private long? BytesOf(long revision, long bytesMax, CancellationToken cancel)
     {
