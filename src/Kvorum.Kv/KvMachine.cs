@@ -2,16 +2,23 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>Hears of a row that was written; its spans are valid during the call.</summary>
+/// <summary>Receives a row that was written. The row's spans are valid only during the call.</summary>
 public delegate void RowWritten(in Row row);
 
 /// <summary>
-/// The replicated state machine: same log, same state, same bytes. One thread applies; any thread reads views of the
-/// engine.
+/// The replicated state machine: the key-value store, with its leases, client sessions, users, quotas and alarms. Raft
+/// decides the order of log entries, and this class gives them their meaning.
 /// </summary>
+/// <remarks>
+/// A replica passes each committed entry to <see cref="Apply"/>, which authenticates the sender, deduplicates retries
+/// and executes the command on the storage engine. <see cref="Publish"/> then makes the changes visible to readers.
+/// <see cref="Capture"/> and <see cref="Restore"/> create and load Raft snapshots. The machine is deterministic and has
+/// no clock, so the same log produces the same state on every replica. One thread applies entries; any thread may read
+/// views of the engine.
+/// </remarks>
 public sealed class KvMachine
 {
-    /// <summary>The least <see cref="ResultBytesMax"/>: 4 MiB.</summary>
+    /// <summary>The lower bound of <see cref="ResultBytesMax"/>: 4 MiB.</summary>
     public const long ResultBytesMin = 4 << 20;
 
     private readonly IEngine _engine;
@@ -21,14 +28,15 @@ public sealed class KvMachine
     private readonly HolderTable _holders = new();
     private readonly KvTransaction _kv;
 
-    /// <summary>Null when the engine forgets everything with the process.</summary>
+    /// <summary>Persists sessions, leases and other metadata; null for an in-memory engine.</summary>
     private readonly RecordKeeper? _records;
 
     /// <param name="engine">
-    /// Used by this state machine alone. One that still has its rows from an earlier process goes on from there.
+    /// The storage engine, which no other state machine may use. If it has persisted state, the machine resumes from
+    /// it.
     /// </param>
-    /// <param name="options">Equal on every replica.</param>
-    /// <exception cref="EngineCorruptException">What the engine kept does not fit together.</exception>
+    /// <param name="options">Settings that must be equal on every replica.</param>
+    /// <exception cref="EngineCorruptException">The engine's persisted state is inconsistent.</exception>
     public KvMachine(IEngine engine, KvOptions options)
     {
         Invariant.Holds(
@@ -52,8 +60,8 @@ public sealed class KvMachine
     public LogIndex Applied { get; private set; }
 
     /// <summary>
-    /// What an engine that keeps its rows says of the last entry applied: which one it was, and the members as the log
-    /// has them (empty: no entry named any). Null when the engine forgets everything with the process.
+    /// The last applied entry and the encoded membership, as a persistent engine stores them; null for an in-memory
+    /// engine. The membership is empty if no entry has set one.
     /// </summary>
     public (EntryId Entry, ReadOnlyMemory<byte> Members)? Kept =>
         _records is { } records ? (records.Last, records.Members) : null;
@@ -62,7 +70,7 @@ public sealed class KvMachine
     public long Revision => _kv.Revision;
 
     /// <summary>
-    /// Running hash over the effects of every entry so far: equal at equal applied index on every replica.
+    /// A running hash of the effects of all entries. Replicas at the same applied index have the same hash.
     /// </summary>
     public ulong StateHash => _kv.Hash;
 
@@ -81,7 +89,9 @@ public sealed class KvMachine
     /// <summary>The quotas and their use as of the last entry applied. Any thread.</summary>
     public QuotaState Quotas => _kv.Quotas.State;
 
-    /// <summary>Who holds the leases and sessions. Some may hold nothing any more. Any thread.</summary>
+    /// <summary>
+    /// The leases and sessions held per user, possibly including users who no longer hold any. Thread-safe.
+    /// </summary>
     public IReadOnlyList<Holder> Holders => _holders.All;
 
     /// <summary>The user who sent the last entry, if any. On the applying thread.</summary>
@@ -97,47 +107,51 @@ public sealed class KvMachine
     /// <summary>Approximate memory of the client sessions and their results. Any thread.</summary>
     public long SessionBytes => _sessions.Bytes;
 
-    /// <summary>What counts against the quota: the engine's data and the leases. Any thread.</summary>
+    /// <summary>
+    /// The bytes that count against the storage quota: the engine's data and the leases. Thread-safe.
+    /// </summary>
     public long BytesUsed => _engine.DataBytes + LeaseBytes;
 
     /// <summary>
-    /// The memory that the rows of one result may take; null for <see cref="RangeQuery.AnswerBytesMax"/> of keys and
-    /// values. Replicas may differ in it: a result that reaches <see cref="ResultBytesMin"/> is too large for a session
-    /// to record, however many more rows it has.
+    /// The memory limit for the rows of one result. If null, keys and values are limited to
+    /// <see cref="RangeQuery.AnswerBytesMax"/>. Replicas may use different limits without diverging, because a result
+    /// that reaches <see cref="ResultBytesMin"/> is too large to be recorded in a session anyway.
     /// </summary>
     public long? ResultBytesMax { get; set; }
 
-    /// <summary>The memory that the rows in the result of the last entry take.</summary>
+    /// <summary>The memory used by the rows of the last entry's result.</summary>
     public long LastResultBytes => _kv.Budget.MemoryBytesUsed;
 
     /// <summary>
-    /// The last entry's result may be a former user's, and its sender must not get it. Replicas can differ in this, so
-    /// it affects neither the result nor the state hash.
+    /// Whether the last entry's result must not be returned, because it may have been recorded for a deleted user of
+    /// the same name. Replicas can disagree on this, so it affects neither the result nor the state hash.
     /// </summary>
     public bool IsLastResultWithheld { get; private set; }
 
     /// <summary>
-    /// The last entry is a compaction that failed only because a trim came first, so its sender is told of success.
-    /// Replicas can differ in this, too.
+    /// Whether the last entry is a compaction that failed only because an automatic one to free space came first. Its
+    /// sender then gets a success response. Replicas can disagree on this.
     /// </summary>
     public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
     /// <summary>Whether the result of a session's command is recorded. On the applying thread.</summary>
     public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
 
-    /// <summary>Whether a stamp opens its session or is beyond all it has seen. On the applying thread.</summary>
+    /// <summary>
+    /// Whether a stamp opens a new session or exceeds its session's highest sequence number. On the applying thread.
+    /// </summary>
     public bool IsNew(SessionStamp stamp) =>
         _sessions.SlotOf(stamp.Client) is { } slot ? _sessions.At(slot).Highest < stamp.Sequence : stamp.Sequence == 1;
 
-    /// <summary>The alarms that stand, by rising node, then kind. Any thread.</summary>
+    /// <summary>The active alarms, sorted by node and then kind. Thread-safe.</summary>
     public IReadOnlyList<Alarm> Alarms => _alarms.All;
 
-    /// <summary>Whether an alarm says so: then reads are to be refused, too. Any thread.</summary>
+    /// <summary>Whether a corruption alarm is active, in which case reads must be refused too. Thread-safe.</summary>
     public bool IsCorrupt => _alarms.IsCorrupt;
 
     /// <summary>
-    /// Lets one caller hear of all leases there are, then, on the applying thread, of every one that is granted,
-    /// renewed or gone. After a restore it hears of all anew.
+    /// Sets the single lease observer. It receives all existing leases at once, and then every grant, renewal and
+    /// removal on the applying thread. After a restore, it receives all leases again.
     /// </summary>
     public void FollowLeases(Action<LeaseChange> changed)
     {
@@ -146,7 +160,7 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// Hears, on the applying thread, of every row as it is written, before it is published; null when nobody watches.
+    /// An optional callback for each written row. It runs on the applying thread, before the row is published.
     /// </summary>
     public RowWritten? Written
     {
@@ -159,21 +173,22 @@ public sealed class KvMachine
         ? ViewOf(lease, withKeys ? [.. lease.Keys] : [])
         : null;
 
-    /// <summary>The ids of all leases, rising. On the applying thread.</summary>
+    /// <summary>The ids of all leases, in ascending order. On the applying thread.</summary>
     public IReadOnlyList<long> LeaseIds() => [.. _leases.All.Select(lease => lease.Id)];
 
-    /// <summary>The lowest ids of the leases that a user holds, rising. On the applying thread.</summary>
+    /// <summary>The ids of a user's leases in ascending order, up to the limit. On the applying thread.</summary>
     public IReadOnlyList<long> LeaseIdsOf(string user, int limit) =>
         [.. _holders.Find(user)?.LeaseIds?.Take(limit) ?? []];
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Finds the lease and session usage of a user. Thread-safe.</summary>
     public Holder? FindHolder(string user) => _holders.Find(user);
 
     /// <summary>
-    /// What a quota would answer if a put or a grant were the next entry; null if nothing, and for other commands. It
-    /// spares the log a command that is bound to fail. On the applying thread, between entries.
+    /// Returns the quota refusal that a put or lease grant would get as the next entry, so that a command that is bound
+    /// to fail stays out of the log. Returns null if there is none, and for other commands. Call it on the applying
+    /// thread, between entries.
     /// </summary>
-    /// <param name="user">The sender, who may run the command; null if it is trusted or authentication is off.</param>
+    /// <param name="user">The already authorized sender; null if it is trusted or authentication is off.</param>
     public CommandResult? PreviewQuotas(Command command, AuthUser? user)
     {
         var last = _kv.User;
@@ -198,7 +213,7 @@ public sealed class KvMachine
     /// </remarks>
     /// <returns>The command's result; default for entries that are not commands.</returns>
     /// <exception cref="InvariantException">
-    /// The entry is out of order or malformed: a bug; stop the replica, never skip.
+    /// The entry is out of order or malformed. This is a bug: stop the replica, and never skip the entry.
     /// </exception>
     public CommandResult Apply(in LogEntry entry)
     {
@@ -245,8 +260,8 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// Captures the state for a snapshot without stopping writes: cheap, on the applying thread. Publishes what was
-    /// applied, so that rows, sessions and hash are of one moment.
+    /// Captures the state for a snapshot, which can then be written while writes continue. It first publishes the
+    /// applied entries, so that rows, sessions and hash are consistent. It is cheap, and runs on the applying thread.
     /// </summary>
     public KvCapture Capture()
     {
@@ -262,8 +277,8 @@ public sealed class KvMachine
     }
 
     /// <summary>Replaces all state by a snapshot's.</summary>
-    /// <param name="term">That of the snapshot's last entry; only an engine that keeps its rows needs it.</param>
-    /// <param name="members">The members as of that entry, as the log has them; likewise.</param>
+    /// <param name="term">The term of the snapshot's last entry. Only a persistent engine needs it.</param>
+    /// <param name="members">The encoded membership as of that entry. Only a persistent engine needs it.</param>
     /// <exception cref="EngineCorruptException">
     /// The bytes are not a snapshot body. The state is lost then: restore another snapshot, or stop.
     /// </exception>
@@ -284,7 +299,7 @@ public sealed class KvMachine
         _kv.Quotas.Restore(reader.Quotas);
         _kv.Quotas.StageUse();
 
-        // Last, so that no view ever shows a body that turns out to be damaged.
+        // Publish last, so that no view ever sees a snapshot that turns out to be corrupt.
         _engine.LoadCompacted(header.CompactedRevision);
         _kv.Auth.Load(reader.Auth);
         _kv.Migration = reader.Migration;
@@ -306,7 +321,9 @@ public sealed class KvMachine
         });
     }
 
-    /// <summary>What <see cref="Kept"/> would be on this engine, without loading its sessions and leases.</summary>
+    /// <summary>
+    /// Reads the value of <see cref="Kept"/> from an engine, without loading its sessions and leases.
+    /// </summary>
     /// <exception cref="EngineCorruptException">A record is malformed.</exception>
     public static (EntryId Entry, ReadOnlyMemory<byte> Members) KeptBy(IEngine engine) =>
         (RecordKeeper.ReadState(engine).Last, RecordKeeper.ReadMembers(engine));
@@ -372,7 +389,8 @@ public sealed class KvMachine
         Invariant.Holds(!input.IsFailed, "A command in the log has a well-formed envelope of a known version.");
         var refusal = envelope.Authenticate(Auth, out var user);
         _kv.User = user;
-        var opensForRefused = ClusterVersion < Kv.ClusterVersion.Quotas; // Later, they displace nobody's session.
+        // From cluster version 6 on, a denied command opens no session, so it cannot evict another user's.
+        var opensForRefused = ClusterVersion < Kv.ClusterVersion.Quotas;
         if (refusal is not CommandStatus.Ok)
         {
             if (envelope.Session is { } refused && _kv.FindAnswer(refused, 0, index, out _) is SessionAnswer.Run
@@ -411,7 +429,8 @@ public sealed class KvMachine
                 break;
             case CommandStatus.SpaceExceeded or CommandStatus.ClusterCorrupt or CommandStatus.PermissionDenied
                 or CommandStatus.Migrating:
-                _kv.OpenSession(stamp, index); // For the next command; this one may still come again, and run.
+                // Open the session for the next command, but record no response, so that a retry of this one can run.
+                _kv.OpenSession(stamp, index);
                 break;
             default:
                 _kv.RecordAnswer(stamp, fingerprint, index, result);
@@ -422,9 +441,10 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// A fingerprint holds only a user's name, so a user who was deleted and created again matches the former user's
-    /// results. Stored state cannot tell them apart without a new cluster version, but this replica can if it applied
-    /// the creation or the command itself. Otherwise it withholds stored data from a user who may not run the command.
+    /// Whether a recorded result may belong to a deleted user with the sender's name, since a fingerprint covers only
+    /// the name. Storing the difference would need a new cluster version, but this replica knows it if it applied the
+    /// user's creation or the original command. Otherwise it withholds stored data from a user who may not run the
+    /// command.
     /// </summary>
     private bool MayBeOfFormerUser(
         SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)
@@ -449,7 +469,8 @@ public sealed class KvMachine
         Invariant.Holds(command is not null && input.IsComplete, "A command in the log is known and well formed.");
         if (envelope.Session is not null && command is Txn { SortsByOmittedValues: true })
         {
-            _kv.Budget = ResponseBudget.Fixed; // A cut result may be small enough to record: all must cut alike.
+            // A truncated result may be small enough to be recorded, so all replicas must truncate it identically.
+            _kv.Budget = ResponseBudget.Fixed;
         }
 
         if (command is AuthChange or ImportAuth)

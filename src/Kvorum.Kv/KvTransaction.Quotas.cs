@@ -1,11 +1,13 @@
 namespace Kvorum.Kv;
 
-/// <summary>Checks a command against the quotas before it changes anything, and counts what it changes.</summary>
+/// <summary>Checks a command against the quotas before it changes anything, and tracks the resulting usage.</summary>
 internal sealed partial class KvTransaction
 {
     public QuotaTable Quotas { get; } = new(engine);
 
-    /// <summary>The <see cref="Holder.Name"/> for what the running command creates.</summary>
+    /// <summary>
+    /// The <see cref="Holder.Name"/> that owns the leases and sessions which the running command creates.
+    /// </summary>
     private string Owner => User is { } user && ClusterVersion >= Kv.ClusterVersion.Quotas ? user.Name : "";
 
     /// <summary>The sender, if the limits for users apply to it.</summary>
@@ -28,7 +30,7 @@ internal sealed partial class KvTransaction
     {
         for (var use = Quotas.State.Find(key); use is not null; use = use.Parent)
         {
-            // Only a quota that is nearly full needs to know what the value replaces.
+            // Look up the size of the replaced value only if the quota is nearly full.
             if (!use.Allows(Growth.Of(key.Length, null, length))
                 && use.Check(Growth.Of(key.Length, LengthOf(key), length)) is { } excess)
             {
@@ -39,14 +41,17 @@ internal sealed partial class KvTransaction
         return null;
     }
 
-    /// <summary>Whether a key is alone on a lease of its own that a limited sender holds: a put ends that.</summary>
+    /// <summary>
+    /// Whether the key is the only one on its <see cref="OwnLease"/>, and the sender holds that lease and is subject to
+    /// quotas. A put with a new TTL then frees the lease.
+    /// </summary>
     public bool HasOwnLease(ReadOnlySpan<byte> key) =>
         LimitedUser is { } user && engine.TryGetNewest(key, out var row)
         && FindLease(row.Header.Lease) is { Keys.Count: 1 } lease && lease.Owner.Name == user
         && OwnLease.IsOf(key, lease.Id);
 
     /// <param name="replaced">How many of the sender's leases end with the command.</param>
-    /// <returns>Null if the sender may have so many new leases.</returns>
+    /// <returns>The refusal, or null if the sender may create this many leases.</returns>
     public CommandResult? RefuseLeases(int count, int replaced = 0)
     {
         var user = count > replaced ? LimitedUser : null;

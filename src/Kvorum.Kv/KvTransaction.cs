@@ -3,25 +3,28 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// What a command works with: the newest state, the revision its writes share, and the running hash. One object serves
-/// all commands, one after the other.
+/// The context in which a command executes: the newest state, the revision that its writes share, and the state hash.
+/// One instance is reused for all commands.
 /// </summary>
 internal sealed partial class KvTransaction(
     IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms, RecordKeeper? records)
     : KvState
 {
-    /// <summary>Keys of a range that are gathered, then deleted, at a time.</summary>
+    /// <summary>The number of keys that a range delete collects and deletes per batch.</summary>
     internal const int DeletedKeysBatchMax = 1_024;
 
     private readonly ListBuffer _list = new();
 
-    /// <summary>Own leases that their keys have left. A later step of the same transaction may still use one.</summary>
+    /// <summary>
+    /// Per-key TTL leases whose keys were detached. They are revoked only after the command, because a later operation
+    /// of the same transaction may still use one.
+    /// </summary>
     private readonly Queue<long> _left = new();
 
     /// <summary>Revision before the command that is running.</summary>
     private long _before = engine.Revision;
 
-    /// <summary>Writes of the command so far; the number of the next one inside the revision.</summary>
+    /// <summary>The number of writes by the running command, which is also the next write's sub-revision.</summary>
     private int _writes;
 
     private LogIndex _appliedBefore = engine.Applied;
@@ -34,7 +37,7 @@ internal sealed partial class KvTransaction(
 
     private IEngineView? _history;
 
-    /// <summary>The newest revision, that of the running command included as soon as it has written.</summary>
+    /// <summary>The newest revision. It includes the running command once that command has written.</summary>
     public override long Revision => _writes == 0 ? _before : _before + 1;
 
     public override long CompactedRevision => _compactedRevision;
@@ -54,14 +57,14 @@ internal sealed partial class KvTransaction(
     /// <summary>The sender of the running command; null if it is trusted or authentication is off.</summary>
     public AuthUser? User { get; set; }
 
-    /// <summary>Any thread may read it.</summary>
+    /// <summary>The current cluster version. Thread-safe.</summary>
     public int ClusterVersion
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
     } = Kv.ClusterVersion.Initial;
 
-    /// <summary>Null if the store never was the target of one. Any thread may read it.</summary>
+    /// <summary>The migration into this store; null if there has never been one. Thread-safe.</summary>
     public Migration? Migration
     {
         get => Volatile.Read(ref field);
@@ -74,19 +77,22 @@ internal sealed partial class KvTransaction(
     /// <summary>The term of the entry that is being applied.</summary>
     public ulong Term => _entry.Term.Value;
 
-    /// <summary>Hears of every row written; null when nobody watches.</summary>
+    /// <summary>An optional callback for each written row.</summary>
     public RowWritten? Written { get; set; }
 
-    /// <summary>Hears of every lease that is granted, renewed or gone; null when nobody watches the clock.</summary>
+    /// <summary>An optional callback for each change of a lease, which the node uses to track expiry.</summary>
     public Action<LeaseChange>? LeaseChanged { get; set; }
 
-    /// <summary>Hears of every key that is created or deleted, while a transaction that needs counts runs.</summary>
+    /// <summary>
+    /// The range counts that each creation or deletion of a key must update; null unless the running transaction needs
+    /// them.
+    /// </summary>
     public RangeCounts? Counts { get; set; }
 
     /// <summary>Where appends build their deltas.</summary>
     public ListBuffer DeltaBuffer { get; } = new();
 
-    /// <summary>Ends the command before and starts the next one.</summary>
+    /// <summary>Finishes the previous command and starts the next one.</summary>
     public void Begin(LogIndex appliedBefore, EntryId entry)
     {
         _entry = entry;
@@ -152,7 +158,7 @@ internal sealed partial class KvTransaction(
 
         _writes++;
         _hash.Add(key);
-        _hash.Add(delta.Encoded); // The same however the engine stores the list.
+        _hash.Add(delta.Encoded); // Hash the delta, so that the hash does not depend on how the engine stores the list.
         _hash.Add(header.CreateRevision, header.Version);
         AddToHash(header.Lease, CommandKind.Append);
     }
@@ -169,7 +175,7 @@ internal sealed partial class KvTransaction(
         return true;
     }
 
-    /// <param name="previous">The rows deleted, when asked for: the first ones that fit the answer.</param>
+    /// <param name="previous">The deleted rows, if requested, as far as they fit the response.</param>
     /// <returns>How many keys were deleted.</returns>
     public long DeleteRange(in KeyRange range, bool returnPrevious, out KeyValue[]? previous)
     {
@@ -224,8 +230,8 @@ internal sealed partial class KvTransaction(
         AddToHash(revision, CommandKind.ImportRows);
     }
 
-    /// <summary>Writes a row of another store, whose revision is the running one or a later one.</summary>
-    /// <returns>False, with nothing changed, when there is no room for its lease.</returns>
+    /// <summary>Imports a row from another store. Its revision is the current one or later.</summary>
+    /// <returns>False, with nothing changed, if the row needs a new lease and the lease table is full.</returns>
     public bool TryImport(in Row row)
     {
         var header = row.Header;
@@ -252,7 +258,7 @@ internal sealed partial class KvTransaction(
             Count(row.Key, exists ? previous.ValueLength : null, row.ValueLength);
             Put(row.Key, row.Value, header.Lease, isUpdate: true, before);
         }
-        else if (exists) // Compaction may have removed what a tombstone deleted.
+        else if (exists) // The source may have compacted away the row that this tombstone deleted.
         {
             DeleteExisting(row.Key);
         }
@@ -269,7 +275,7 @@ internal sealed partial class KvTransaction(
 
     public bool HasRoomForLeases(int count) => count <= leases.Room;
 
-    /// <summary>Starts a lease anew with another time to live, or grants it.</summary>
+    /// <summary>Renews a lease with a new TTL, or grants it if it does not exist.</summary>
     public void Regrant(long id, long ttlSeconds)
     {
         if (FindLease(id) is not { } lease)
@@ -292,7 +298,7 @@ internal sealed partial class KvTransaction(
         LeaseChanged?.Invoke(new LeaseChange(id, ttlSeconds, _entry.Index.Value));
     }
 
-    /// <summary>Grants the lease of a put with a time to live. The caller has checked that there is room.</summary>
+    /// <summary>Grants the lease for a put with a TTL. The caller has checked the lease limits.</summary>
     public long GrantOwn(ReadOnlySpan<byte> key, long ttlSeconds)
     {
         var id = OwnLease.FreeId(key, _entry.Index.Value, leases);
@@ -300,7 +306,7 @@ internal sealed partial class KvTransaction(
         return id;
     }
 
-    /// <summary>After a command, ends the own leases that it has left without keys.</summary>
+    /// <summary>Revokes the per-key TTL leases that the finished command has left without keys.</summary>
     public void EndLeftLeases()
     {
         while (_left.TryDequeue(out var id))
@@ -312,7 +318,7 @@ internal sealed partial class KvTransaction(
         }
     }
 
-    /// <summary>Notes that a lease has less time left than it had when the log last said so.</summary>
+    /// <summary>Records a checkpoint of a lease's remaining TTL.</summary>
     public void Shorten(Lease lease, long seconds)
     {
         lease.SecondsLeft = seconds;
@@ -469,7 +475,9 @@ internal sealed partial class KvTransaction(
         _hash.Add((ulong)_writes, (ulong)CommandKind.DeleteRange);
     }
 
-    /// <summary>What is left of a range behind a key: the least key above it is the key and a zero byte.</summary>
+    /// <summary>
+    /// The part of a range after a key. A key's immediate successor is that key followed by a zero byte.
+    /// </summary>
     private static KeyRange Behind(byte[] key, KeyRange range)
     {
         byte[] start = [.. key, 0];

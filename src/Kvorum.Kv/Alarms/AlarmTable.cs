@@ -1,27 +1,31 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The alarms that stand, and what is refused meanwhile. Part of the replicated state: every replica refuses the same
-/// entries.
+/// Holds the active alarms and decides which commands they block. It is part of the replicated state, so every replica
+/// refuses the same entries.
 /// </summary>
 internal sealed class AlarmTable
 {
-    /// <summary>The most alarms: callers may name any node.</summary>
+    /// <summary>
+    /// The maximum number of alarms. It is needed because a caller can raise an alarm for any node id.
+    /// </summary>
     internal const int AlarmsMax = 1_024;
 
-    /// <summary>By node and kind; replaced as a whole, for readers on other threads.</summary>
+    /// <summary>Sorted by node and kind. The array is copied on write, because other threads read it.</summary>
     private Alarm[] _alarms = [];
 
     private bool _isSpaceExceeded;
     private volatile bool _isCorrupt;
 
-    /// <summary>Hears of what changes; null when nobody keeps it.</summary>
+    /// <summary>
+    /// Tracks changes that must be written to the engine; null if the engine does not persist records.
+    /// </summary>
     public ChangedRecords? Changed { get; set; }
 
-    /// <summary>By rising node, then kind. Any thread.</summary>
+    /// <summary>The active alarms, sorted by node and then kind. Thread-safe.</summary>
     public IReadOnlyList<Alarm> All => Volatile.Read(ref _alarms);
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Whether a corruption alarm is active. Thread-safe.</summary>
     public bool IsCorrupt => _isCorrupt;
 
     public bool IsQuiet => _alarms.Length == 0;
@@ -38,7 +42,8 @@ internal sealed class AlarmTable
     public void Clear() => Replace([]);
 
     /// <summary>
-    /// Whether a command is refused. Leases go on living and ending whatever the alarm, and alarms can be lifted.
+    /// Returns the status with which the active alarms refuse a command, or Ok. No alarm blocks lease renewal, lease
+    /// expiry or the clearing of alarms.
     /// </summary>
     public CommandStatus Check(Command command) => command switch
     {

@@ -4,7 +4,7 @@ namespace Kvorum.Kv;
 /// <param name="Revision">The <see cref="AuthState.Revision"/> at which the credentials were verified.</param>
 public sealed record AuthIdentity(string User, ulong Revision)
 {
-    /// <summary>The node itself, or code in its process. No name and revision are equal to it.</summary>
+    /// <summary>The identity of the node itself, or of code in its process. No user's identity can equal it.</summary>
     public static AuthIdentity Trusted { get; } = new("", 0) { IsTrusted = true };
 
     public bool IsTrusted { get; private init; }

@@ -1,6 +1,8 @@
 namespace Kvorum.Kv;
 
-/// <summary>Limits of users, roles and tokens. They decide results, so changing one needs a cluster version.</summary>
+/// <summary>
+/// Limits of users, roles and tokens. They affect the results of commands, so changing one needs a new cluster version.
+/// </summary>
 public static class AuthLimits
 {
     public const int UsersMax = 10_000;
@@ -11,26 +13,28 @@ public static class AuthLimits
 
     public const int PermissionsPerRoleMax = 10_000;
 
-    /// <summary>The keys and range ends of one role, plus 5 bytes per permission: 1 MiB.</summary>
+    /// <summary>The maximum size of one role: 1 MiB, counting keys, range ends and 5 bytes per permission.</summary>
     public const int RoleBytesMax = 1 << 20;
 
-    /// <summary>Beyond this, a new token evicts one of the user who holds most.</summary>
+    /// <summary>The maximum number of tokens. Beyond it, the user with the most tokens loses one.</summary>
     public const int TokensMax = 20_000;
 
     /// <summary>The longest name of a user or role, and the longest password hash, in UTF-8.</summary>
     public const int NameBytesMax = ShortText.BytesMax;
 
-    /// <summary>The estimated memory of all users, roles and permissions, with their indexes: 16 MiB.</summary>
+    /// <summary>The limit on the estimated memory of all users, roles, permissions and their indexes: 16 MiB.</summary>
     public const int BytesMax = 16 << 20;
 
-    /// <summary>What a user with several roles counts for each of their permissions.</summary>
+    /// <summary>The bytes charged per permission to a user with several roles, whose key sets must be merged.</summary>
     internal const long MergedBytes = 32;
 
-    /// <returns>Null, or why a user or role cannot have this name. An empty name has its own status.</returns>
+    /// <returns>
+    /// Why a user or role name is invalid, or null. Callers check for an empty name, which has its own status.
+    /// </returns>
     public static string? CheckName(string name) => ShortText.Check("name", name)
         ?? (name.Any(char.IsControl) ? "name: expected printable text, found a control character" : null);
 
-    /// <returns>Null, or the limit that a state exceeds.</returns>
+    /// <returns>A description of the limit that the state exceeds, or null.</returns>
     internal static string? Check(AuthState state) =>
         Check("users", state.Users.Count(), UsersMax)
         ?? Check("roles", state.Roles.Count(), RolesMax)

@@ -17,7 +17,9 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
 
     public const int ContentBytesMax = AuthLimits.RoleBytesMax + 2;
 
-    /// <summary>By rising id, which puts every record after those that it refers to.</summary>
+    /// <summary>
+    /// Returns the records of a state sorted by id, so that each follows the records that it refers to.
+    /// </summary>
     public static IEnumerable<AuthRecord> All(AuthState state) =>
         state.Roles.Select(role => OfRole(role.Name, role)).Prepend(OfSettings(state))
             .Concat(state.Users.Select(user => OfUser(user.Name, user)))
@@ -86,7 +88,10 @@ internal readonly record struct AuthRecord(byte[] Id, byte[] Content)
         return new(id, content);
     }
 
-    /// <summary>Any user can read the state hash, which is not one-way, so secrets enter it through SHA-256.</summary>
+    /// <summary>
+    /// Hashes the record with SHA-256 for the state hash. Secrets must not enter the state hash directly, because any
+    /// user can read it and it is not a one-way function.
+    /// </summary>
     public (ulong Id, ulong Content) Digest() => (
         BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Id)),
         BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(Content)));

@@ -8,10 +8,12 @@ public sealed class AuthRole(string name, IReadOnlyList<KeyPermission> permissio
 
     public string Name { get; } = name;
 
-    /// <summary>By key, then in the order of granting.</summary>
+    /// <summary>The permissions, sorted by key and then by the order in which they were granted.</summary>
     public IReadOnlyList<KeyPermission> Permissions { get; } = [.. permissions];
 
-    /// <summary>Counts against <see cref="AuthLimits.BytesMax"/>; includes both key sets.</summary>
+    /// <summary>
+    /// The estimated memory of the role and both key sets. It counts against <see cref="AuthLimits.BytesMax"/>.
+    /// </summary>
     internal long Bytes { get; } = 256 + (2 * name.Length)
         + permissions.Sum(permission => 288L + (5 * permission.Key.Length) + (3 * permission.End.Length));
 

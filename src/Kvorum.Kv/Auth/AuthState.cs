@@ -25,10 +25,10 @@ public sealed class AuthState
     /// <summary>Authenticates members on each other's client ports; 0 until it is set.</summary>
     public UInt128 MemberSecret { get; private set; }
 
-    /// <summary>Sorted by the UTF-8 bytes of their names.</summary>
+    /// <summary>The users, sorted by the UTF-8 bytes of their names.</summary>
     public IEnumerable<AuthUser> Users => _users.Items;
 
-    /// <summary>Sorted by the UTF-8 bytes of their names.</summary>
+    /// <summary>The roles, sorted by the UTF-8 bytes of their names.</summary>
     public IEnumerable<AuthRole> Roles => _roles.Items;
 
     public int TokenCount => Tokens.Count;
@@ -36,7 +36,9 @@ public sealed class AuthState
     internal TokenMap Tokens { get; private set; } = TokenMap.Of([]);
 
     /// <summary>Builds a state without tokens from stored users and roles.</summary>
-    /// <exception cref="ArgumentException">They are inconsistent or exceed <see cref="AuthLimits"/>.</exception>
+    /// <exception cref="ArgumentException">
+    /// The users and roles are inconsistent or exceed <see cref="AuthLimits"/>.
+    /// </exception>
     public static AuthState Create(
         bool isEnabled, ulong revision, IEnumerable<AuthUser> users, IEnumerable<AuthRole> roles)
     {
@@ -52,7 +54,7 @@ public sealed class AuthState
 
     public AuthRole? FindRole(string name) => _roles.Find(name);
 
-    /// <summary>Also finds an expired token: the state machine has no clock.</summary>
+    /// <summary>Finds a token by its digest. It may have expired, because the state machine has no clock.</summary>
     public AuthToken? FindToken(UInt128 digest) => Tokens.Find(digest);
 
     internal AuthUser? FindUser(ReadOnlySpan<byte> utf8Name)
@@ -72,7 +74,9 @@ public sealed class AuthState
             Tokens = tokens ?? Tokens,
         };
 
-    /// <summary>The next revision, with a user added or replaced; null deletes it.</summary>
+    /// <summary>
+    /// Returns the state at the next auth revision, with the user added, replaced or (if null) deleted.
+    /// </summary>
     internal AuthState WithUser(string name, AuthUser? user)
     {
         var next = With(revision: Revision + 1);
@@ -80,7 +84,10 @@ public sealed class AuthState
         return next;
     }
 
-    /// <summary>The next revision, with a role added or replaced; null deletes it and revokes it from all.</summary>
+    /// <summary>
+    /// Returns the state at the next auth revision, with the role added or replaced. Null deletes the role and revokes
+    /// it from all users.
+    /// </summary>
     internal AuthState WithRole(string name, AuthRole? role)
     {
         var next = With(revision: Revision + 1);

@@ -8,12 +8,15 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     private readonly SortedDictionary<string, SortedSet<(long ExpiresAt, UInt128 Digest)>> _byUser =
         new(NameOrder.Instance);
 
-    /// <summary>The auth revisions that created users, since the state was loaded. Not part of the state.</summary>
+    /// <summary>
+    /// The auth revision at which each user was created, for users created since the state was loaded. It is not part
+    /// of the replicated state.
+    /// </summary>
     private readonly SortedDictionary<string, ulong> _createdAt = new(NameOrder.Instance);
 
     private volatile AuthState _state = AuthState.Empty;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>The current state. Thread-safe.</summary>
     public AuthState State => _state;
 
     /// <summary>Replaces the state in one step, so that no reader sees an unprotected store in between.</summary>
@@ -30,7 +33,10 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         _state = state;
     }
 
-    /// <summary>Takes the users, roles and settings of a state without tokens, and keeps the member secret.</summary>
+    /// <summary>
+    /// Replaces the users, roles and settings by those of the given state, which has no tokens. The member secret is
+    /// kept.
+    /// </summary>
     public void Replace(AuthState state)
     {
         state = state.With(memberSecret: _state.MemberSecret);
@@ -43,7 +49,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         Load(state);
     }
 
-    /// <summary>The auth revision that created a user; 0 for one that was loaded.</summary>
+    /// <summary>The auth revision at which a user was created; 0 if that was before the state was loaded.</summary>
     public ulong CreatedAt(string name) => _createdAt.GetValueOrDefault(name);
 
     public CommandStatus Enable() => Publish(_state.With(isEnabled: true));
@@ -53,7 +59,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
 
     public CommandStatus SetMemberSecret(UInt128 secret) => Publish(_state.With(memberSecret: secret));
 
-    /// <param name="user">Null deletes it. That, or a new password, revokes its tokens.</param>
+    /// <param name="user">Null deletes the user. A deletion or a new password revokes the user's tokens.</param>
     public CommandStatus SetUser(string name, AuthUser? user)
     {
         var next = _state.WithUser(name, user);
@@ -76,7 +82,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         return Publish(keepsTokens ? next : Drop(next, _byUser.GetValueOrDefault(name) ?? []));
     }
 
-    /// <param name="role">Null deletes it.</param>
+    /// <param name="role">Null deletes the role.</param>
     public CommandStatus SetRole(string name, AuthRole? role)
     {
         var next = _state.WithRole(name, role);
@@ -94,7 +100,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         return Publish(next);
     }
 
-    /// <summary>Drops expired tokens. If the table stays full, the user who holds most loses one.</summary>
+    /// <summary>Drops expired tokens. If the table is still full, the user with the most tokens loses one.</summary>
     public void MakeRoomForToken(long now)
     {
         _state = Drop(_state, _byExpiry.TakeWhile(token => token.ExpiresAt < now));
@@ -104,7 +110,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         }
     }
 
-    /// <param name="token">Null deletes it.</param>
+    /// <param name="token">Null deletes the token.</param>
     public void SetToken(UInt128 digest, AuthToken? token) => _state = WithToken(_state, digest, token);
 
     private CommandStatus Publish(AuthState next)

@@ -28,7 +28,7 @@ public sealed class AuthUser
     /// <summary>A bcrypt hash; null for a user who cannot log in with a password.</summary>
     public string? PasswordHash { get; }
 
-    /// <summary>Sorted by their UTF-8 bytes.</summary>
+    /// <summary>The names of the user's roles, sorted by their UTF-8 bytes.</summary>
     public IReadOnlyList<string> Roles { get; }
 
     /// <summary>Whether the user holds the root role.</summary>
@@ -37,12 +37,15 @@ public sealed class AuthUser
     /// <summary>The auth revision of the user's creation or last password change.</summary>
     public ulong CredentialRevision { get; }
 
-    /// <summary>The readable keys as sorted, disjoint ranges. No end is empty.</summary>
+    /// <summary>The readable keys as sorted, disjoint ranges. Each has a non-empty range end.</summary>
     public IEnumerable<KeyPermission> Readable => IsRoot
         ? [new KeyPermission(KeyAccess.Read, new byte[1], new byte[1])]
         : ReadableKeys.ToPermissions(KeyAccess.Read);
 
-    /// <summary>Counts against <see cref="AuthLimits.BytesMax"/>. A user with one role shares its key sets.</summary>
+    /// <summary>
+    /// The user's estimated memory, which counts against <see cref="AuthLimits.BytesMax"/>. A user with one role shares
+    /// that role's key sets.
+    /// </summary>
     internal long Bytes { get; }
 
     internal KeySet ReadableKeys => field ??= KeySet.Union(Array.ConvertAll(_resolved, role => role.ReadableKeys));

@@ -5,13 +5,15 @@ internal sealed class KeySet
 {
     private readonly Interval[] _intervals;
 
-    /// <summary>Shared by all starts.</summary>
+    /// <summary>The common prefix of all intervals' start keys.</summary>
     private readonly ReadOnlyMemory<byte> _prefix;
 
-    /// <summary>The next eight bytes of each start, so that most searches compare no keys.</summary>
+    /// <summary>
+    /// The eight bytes after the prefix in each start key, so that most searches compare only integers.
+    /// </summary>
     private readonly ulong[] _heads;
 
-    /// <summary>The same of each end; 0 if it lacks the prefix.</summary>
+    /// <summary>The eight bytes after the prefix in each end key; 0 if that key lacks the prefix.</summary>
     private readonly ulong[] _endHeads;
 
     private KeySet(IEnumerable<Interval> intervals)
@@ -40,7 +42,10 @@ internal sealed class KeySet
 
     private static ReadOnlySpan<byte> LeastKey => [0];
 
-    /// <summary>An etcd snapshot may hold an empty start, which is no bound, or an empty range.</summary>
+    /// <summary>
+    /// Builds the set of keys for which the permissions grant the access. Permissions from an etcd snapshot may have an
+    /// empty start (no lower bound) or an empty range.
+    /// </summary>
     public static KeySet Of(IEnumerable<KeyPermission> permissions, KeyAccess access) => new(
         permissions.Where(permission => permission.Access.HasFlag(access))
             .Select(permission => new Interval(
@@ -58,12 +63,17 @@ internal sealed class KeySet
     public IEnumerable<KeyPermission> ToPermissions(KeyAccess access) =>
         _intervals.Select(interval => new KeyPermission(access, interval.Start, interval.End ?? [0]));
 
-    /// <summary>Whether the set has every key of an etcd range. An empty range counts as its start.</summary>
+    /// <summary>
+    /// Whether the set has every key of an etcd range. For an empty range, only the start key is checked.
+    /// </summary>
     public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         Find(key.IsEmpty ? LeastKey : key) is { } interval
         && (end is [0] ? interval.End is null : end.IsEmpty || interval.Reaches(end));
 
-    /// <summary>Takes one step per interval, not per key: filling a lease would otherwise be quadratic.</summary>
+    /// <summary>
+    /// Whether the set has all of the keys. It takes one step per interval rather than per key; otherwise attaching
+    /// many keys to a lease would take quadratic time.
+    /// </summary>
     public bool Covers(SortedSet<byte[]> keys)
     {
         var (key, last) = (keys.Min, keys.Max);
@@ -107,7 +117,9 @@ internal sealed class KeySet
         return head;
     }
 
-    /// <summary>A binary search without branches, which random keys would mispredict.</summary>
+    /// <summary>
+    /// Counts the smaller heads by a branchless binary search, since random keys defeat branch prediction.
+    /// </summary>
     private int CountHeadsBelow(ulong head)
     {
         var low = 0;

@@ -9,7 +9,7 @@ internal sealed class TokenMap
 
     public int Count { get; }
 
-    /// <summary>By rising digest.</summary>
+    /// <summary>All tokens, sorted by digest.</summary>
     public IEnumerable<KeyValuePair<UInt128, AuthToken>> All =>
         _buckets.SelectMany(bucket => bucket ?? []).OrderBy(token => token.Key);
 

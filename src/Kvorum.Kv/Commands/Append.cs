@@ -1,13 +1,13 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Appends one item to a list of strings (a JSON array as UTF-8); a missing key becomes a list of one. A value that is
-/// not a list of strings is left alone and answered with <see cref="CommandStatus.NotAList"/>.
+/// Appends one item to a list of strings (a JSON array in UTF-8), and creates the list if the key is missing. If the
+/// value is not such a list, the command fails with <see cref="CommandStatus.NotAList"/>.
 /// </summary>
 /// <param name="Item">
-/// The item as UTF-8 text, not JSON-quoted. Bytes that are not UTF-8 are refused: <see cref="CommandValidation"/> names
-/// them before the proposal, and the state machine answers <see cref="CommandStatus.NotAList"/>, because the result
-/// would not be a list of strings.
+/// The item as UTF-8 text, not JSON-quoted. <see cref="CommandValidation"/> rejects invalid UTF-8 before the proposal.
+/// The state machine returns <see cref="CommandStatus.NotAList"/> for it, because the result would not be a list of
+/// strings.
 /// </param>
 public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item) : Command
 {
@@ -48,7 +48,9 @@ public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item)
             ? refusal
             : ApplyChecked(kv);
 
-    /// <summary>In a transaction, which has checked the quotas for all its operations together.</summary>
+    /// <summary>
+    /// Applies the append without checking quotas. A transaction checks them for all its operations together.
+    /// </summary>
     internal CommandResult ApplyChecked(KvTransaction kv)
     {
         var status = TryBuild(kv, out var previous, out var delta);

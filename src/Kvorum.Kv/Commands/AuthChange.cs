@@ -26,10 +26,12 @@ public sealed record AuthChange(AuthAction Action) : Command
 
     public string Role { get; init; } = "";
 
-    /// <summary>A bcrypt hash. A user added without one never gets one, except root, for recovery.</summary>
+    /// <summary>
+    /// A bcrypt hash. A user added without a password can never get one, except root, so that access can be recovered.
+    /// </summary>
     public string? PasswordHash { get; init; }
 
-    /// <summary>Revoking ignores its access.</summary>
+    /// <summary>The permission to grant or revoke. Revoking matches only the key range, not the access type.</summary>
     public KeyPermission? Permission { get; init; }
 
     public override CommandKind Kind => CommandKind.AuthChange;

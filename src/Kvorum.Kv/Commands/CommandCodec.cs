@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>Commands to bytes and back; the layout is in docs/formats.md.</summary>
+/// <summary>Encodes and decodes commands. The layout is in docs/formats.md.</summary>
 public static class CommandCodec
 {
     internal const byte Version = 1;
@@ -95,7 +95,7 @@ public static class CommandCodec
         return new CommandEnvelope(kind, flags, session, input.TextBytes(), input.U64());
     }
 
-    /// <summary>One line per command; null for a kind or a flag that is not known.</summary>
+    /// <summary>Decodes a command's body. Returns null for an unknown kind or flag.</summary>
     internal static Command? ReadBody(CommandKind kind, CommandFlags flags, ref ByteReader input, int depth) =>
         kind switch
         {

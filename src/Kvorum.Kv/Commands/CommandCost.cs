@@ -12,7 +12,7 @@ public struct CommandCost
     private long _rows;
     private long _rowBytes;
 
-    /// <summary>Bytes added to the state; 0 for a command that the space alarm allows.</summary>
+    /// <summary>The bytes added to the state; 0 for a command that is allowed during a NOSPACE alarm.</summary>
     public long GrowthBytes { get; private set; }
 
     /// <summary>The part of <see cref="GrowthBytes"/> that leases take.</summary>
@@ -21,7 +21,7 @@ public struct CommandCost
     /// <summary>Bytes that deleted keys add until the history is compacted; counted only on request.</summary>
     public long TombstoneBytes { get; private set; }
 
-    /// <summary>Memory for the rows of the response. Counting ends above the limits of a response.</summary>
+    /// <summary>The memory for the response's rows. Counting stops once the response limits are exceeded.</summary>
     public readonly long ResponseBytes => _rowBytes + (_rows * ResponseBudget.RowOverheadBytes);
 
     private readonly bool IsWithinLimits => _rows <= RangeQuery.LimitMax && _rowBytes <= RangeQuery.AnswerBytesMax;
@@ -37,7 +37,8 @@ public struct CommandCost
         ? txn.Any(static operation => ReturnsDeletedRange(operation.Command))
         : command is DeleteRange { ReturnPrevious: true, RangeEnd.IsEmpty: false };
 
-    /// <param name="view">May be null unless <see cref="NeedsView"/>; then both branches of a transaction count.
+    /// <param name="view">
+    /// May be null unless <see cref="NeedsView"/> is true. Without a view, both branches of a transaction are counted.
     /// </param>
     public static CommandCost Of(Command command, IEngineView? view, bool countsTombstones = false)
     {
@@ -46,10 +47,12 @@ public struct CommandCost
         return cost;
     }
 
-    /// <summary>Whether the whole response fits its limits and so much memory.</summary>
+    /// <summary>Whether the complete response fits both the response limits and the given amount of memory.</summary>
     public readonly bool ResponseFits(long memoryBytes) => IsWithinLimits && ResponseBytes <= memoryBytes;
 
-    /// <summary>Bytes of the stored value that a write stores again.</summary>
+    /// <summary>
+    /// The size of the existing value that a write stores again, for an append or a put that keeps the value.
+    /// </summary>
     private static int StoredBytes(ReadOnlyMemory<byte> key, IEngineView? view, bool isAppend = false) =>
         view is not null && view.TryGet(key.Span, view.Revision, out var row) && !(isAppend && row.IsDelta)
             ? row.ValueLength
@@ -136,7 +139,8 @@ public struct CommandCost
                 query.Scan(view, revision, ref counter);
             }
 
-            // Which rows a sorted range returns is not known without sorting: at worst all are like the largest.
+            // The rows that a sorted range returns are unknown without sorting, so assume that each is as big as the
+            // largest.
             _rows += Math.Min(counter.Rows, limit);
             _rowBytes += Math.Min(counter.Bytes, limit * counter.LargestBytes);
         }

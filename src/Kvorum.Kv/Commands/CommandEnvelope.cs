@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace Kvorum.Kv;
 
-/// <summary>What precedes a command's body: its kind, session and sender.</summary>
+/// <summary>The header before a command's body: its kind, session and sender.</summary>
 /// <param name="User">UTF-8; empty without <see cref="CommandFlags.User"/>.</param>
 internal readonly record struct CommandEnvelope(
     CommandKind Kind, CommandFlags Flags, SessionStamp? Session, ReadOnlyMemory<byte> User, ulong AuthRevision)
@@ -14,12 +14,12 @@ internal readonly record struct CommandEnvelope(
         : (Flags & CommandFlags.User) != 0 ? new(System.Text.Encoding.UTF8.GetString(User.Span), AuthRevision)
         : null;
 
-    /// <summary>A put whose result has nothing but a revision.</summary>
+    /// <summary>Whether the command is a put that does not return the previous value.</summary>
     public bool IsBlindPut => Kind is CommandKind.Put && (Flags & CommandFlags.ReturnPrevious) == 0;
 
     private bool IsTrusted => (Flags & CommandFlags.Trusted) != 0;
 
-    /// <param name="user">Whose permissions restrict the command; null if none do.</param>
+    /// <param name="user">The user whose permissions apply to the command; null if it is unrestricted.</param>
     public CommandStatus Authenticate(AuthState auth, out AuthUser? user)
     {
         user = null;
@@ -30,7 +30,7 @@ internal readonly record struct CommandEnvelope(
 
         if (User.IsEmpty)
         {
-            // No client can propose these.
+            // These commands need no user, because no client can propose them.
             return Kind is CommandKind.LeaseExpire or CommandKind.LeaseCheckpoint or CommandKind.ExpireSessions
                 or CommandKind.SetClusterVersion ? CommandStatus.Ok : CommandStatus.UserEmpty;
         }
@@ -42,8 +42,9 @@ internal readonly record struct CommandEnvelope(
     }
 
     /// <summary>
-    /// Tells apart commands, and users, under one sequence number. Collisions of <see cref="StateHash"/> can be
-    /// constructed, so a user's command that can return stored data takes SHA-256.
+    /// Hashes the command and its user, to detect a sequence number that is reused for another command or by another
+    /// user. Collisions of <see cref="StateHash"/> can be constructed, so SHA-256 is used for a user's command that can
+    /// return stored data.
     /// </summary>
     public ulong Fingerprint(ReadOnlySpan<byte> body)
     {

@@ -35,13 +35,13 @@ internal enum CommandFlags : byte
 
     ReturnPrevious = 2,
 
-    /// <summary>A lease id stands first in the body.</summary>
+    /// <summary>The body starts with a lease id.</summary>
     Lease = 4,
 
-    /// <summary>Put: the value that the key has is written again.</summary>
+    /// <summary>Put: keeps the key's current value (etcd's ignore_value).</summary>
     KeepsValue = 8,
 
-    /// <summary>Put: the key stays on the lease that it has.</summary>
+    /// <summary>Put: keeps the key's current lease (etcd's ignore_lease).</summary>
     KeepsLease = 16,
 
     /// <summary>A user name and an auth revision precede the body.</summary>
@@ -50,12 +50,12 @@ internal enum CommandFlags : byte
     /// <summary>The sender is <see cref="AuthIdentity.Trusted"/>. Excludes <see cref="User"/>.</summary>
     Trusted = 64,
 
-    /// <summary>Compact: a member drops history to make room.</summary>
+    /// <summary>Compact: a member proposed the compaction to free space.</summary>
     Trim = 128,
 
     /// <summary>Put: a time to live follows the lease id, if any.</summary>
     Ttl = Trim,
 
-    /// <summary>ExpireSessions: only those of the largest holders.</summary>
+    /// <summary>ExpireSessions: only users with at least the average session memory lose sessions.</summary>
     Fair = Trim,
 }

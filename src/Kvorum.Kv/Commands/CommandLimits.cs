@@ -1,11 +1,14 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// How large a command a node proposes. Members may differ in it, because each applies whatever fits
-/// <see cref="Ceiling"/>. Anything above <see cref="Default"/> needs <see cref="ClusterVersion.Migration"/>.
+/// Size limits for the commands that a node proposes. Members may have different limits, because each applies any
+/// command within <see cref="Ceiling"/>. Limits above <see cref="Default"/> need
+/// <see cref="ClusterVersion.Migration"/>.
 /// </summary>
 /// <param name="ValueBytes">The largest value.</param>
-/// <param name="TxnOperations">As <see cref="Txn.OperationsMax"/>.</param>
+/// <param name="TxnOperations">
+/// The maximum number of operations per branch; see <see cref="Txn.OperationsMax"/>.
+/// </param>
 public sealed record CommandLimits(int ValueBytes, int TxnOperations)
 {
     /// <summary>An operation takes at most this many more bytes in the log than in a request.</summary>
@@ -13,10 +16,13 @@ public sealed record CommandLimits(int ValueBytes, int TxnOperations)
 
     public static CommandLimits Default { get; } = new(KvLimits.ValueBytesMax, Txn.OperationsMax);
 
-    /// <summary>What the formats hold: values of 32 MiB and 65,535 operations.</summary>
+    /// <summary>The highest limits that the formats support: values of 32 MiB and 65,535 operations.</summary>
     public static CommandLimits Ceiling { get; } = new(32 << 20, ushort.MaxValue);
 
-    /// <summary>As <see cref="Txn.OperationsTotalMax"/>; enough for full compares and branches.</summary>
+    /// <summary>
+    /// The maximum number of operations and compares over all nesting levels. It is at least enough for a full list of
+    /// compares and two full branches.
+    /// </summary>
     public int TxnOperationsTotal => Math.Max(Txn.OperationsTotalMax, 3 * TxnOperations);
 
     /// <summary>The largest encoded command.</summary>

@@ -1,9 +1,10 @@
 namespace Kvorum.Kv;
 
-/// <summary>What a command did.</summary>
-/// <param name="Revision">The key space's revision after it.</param>
+/// <summary>The result of applying a command.</summary>
+/// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Count">
-/// Deleted keys (DeleteRange), items in the list (Append), dropped sessions (ExpireSessions), else 0.
+/// Depends on the command: for example the deleted keys (DeleteRange), the items in the list (Append) or the dropped
+/// sessions (ExpireSessions).
 /// </param>
 /// <param name="Detail">
 /// <see cref="KeyValue"/> (Put with ReturnPrevious; null when there was none), <see cref="KeyValue"/>[] (DeleteRange
@@ -12,14 +13,14 @@ namespace Kvorum.Kv;
 public readonly record struct CommandResult(CommandStatus Status, long Revision, long Count = 0, object? Detail = null)
 {
     /// <summary>
-    /// The command was applied, but rows of its detail are missing; a transaction's <see cref="TxnResult.Succeeded"/>
-    /// is there. Either this repeats a result above <see cref="KvLimits.RecordedDetailBytesMax"/>, or the rows outgrew
-    /// a response after the command was proposed.
+    /// Whether rows are missing from the detail although the command was applied. This happens when a retry's original
+    /// result exceeded <see cref="KvLimits.RecordedDetailBytesMax"/>, or when the rows outgrew the response limit after
+    /// the proposal. A transaction's <see cref="TxnResult.Succeeded"/> is still reported.
     /// </summary>
     public bool IsDetailDropped { get; init; }
 }
 
-/// <summary>What a transaction did.</summary>
+/// <summary>The result of a transaction.</summary>
 /// <param name="Succeeded">Whether all compares held.</param>
 /// <param name="Results">
 /// One per operation of the branch that ran: <see cref="CommandResult"/> or <see cref="RangeResult"/>.

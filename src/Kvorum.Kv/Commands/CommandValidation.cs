@@ -2,14 +2,17 @@ using System.Text.Unicode;
 
 namespace Kvorum.Kv;
 
-/// <summary>The rules a command must keep to be proposed. What breaks one never reaches the log.</summary>
+/// <summary>Validates commands before they are proposed, so that an invalid command never reaches the log.</summary>
 public static class CommandValidation
 {
     /// <summary>Checks a command against <see cref="KvLimits"/> and the rules of its kind.</summary>
-    /// <returns>Null when it is in order, else what was expected and what was found.</returns>
+    /// <returns>Null if the command is valid; otherwise a message with the expected and the actual value.</returns>
     public static string? Check(Command command) => Check(command, CommandLimits.Default);
 
-    /// <summary>The same with other limits. A migration's commands are bound only by the ceiling.</summary>
+    /// <summary>
+    /// Checks a command against the given limits. Migration commands are limited only by
+    /// <see cref="CommandLimits.Ceiling"/>.
+    /// </summary>
     public static string? Check(Command command, CommandLimits limits)
     {
         ArgumentNullException.ThrowIfNull(command);

@@ -1,15 +1,17 @@
 namespace Kvorum.Kv;
 
-/// <summary>Forgets versions superseded at or before a revision (etcd v3 API, CompactionRequest).</summary>
+/// <summary>Discards versions superseded at or before a revision (etcd v3 API, CompactionRequest).</summary>
 /// <remarks>
-/// The compacted revision itself stays readable, and all that happened at it can still be told, a delete too. Uses no
-/// revision.
+/// The compacted revision itself stays readable, and a watch can still receive its events, including deletes.
+/// Compaction does not increment the revision.
 /// </remarks>
 public sealed record Compact(long Revision) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.Trim;
 
-    /// <summary>A member proposed it to make room, unknown to clients. From cluster version 5 on.</summary>
+    /// <summary>
+    /// Whether a member, rather than a client, proposed the compaction to free space. Needs cluster version 5.
+    /// </summary>
     public bool IsTrim { get; init; }
 
     public override CommandKind Kind => CommandKind.Compact;

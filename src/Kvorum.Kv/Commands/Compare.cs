@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>What of a key is compared (etcd v3 API, Compare.CompareTarget; numbers are etcd's).</summary>
+/// <summary>The field of a key that is compared (etcd v3 API, Compare.CompareTarget, with etcd's numbers).</summary>
 public enum CompareTarget : byte
 {
     Version = 0,
@@ -10,7 +10,7 @@ public enum CompareTarget : byte
     Lease = 4,
 }
 
-/// <summary>How it is compared (etcd v3 API, Compare.CompareResult; numbers are etcd's).</summary>
+/// <summary>The comparison operator (etcd v3 API, Compare.CompareResult, with etcd's numbers).</summary>
 public enum CompareOperator : byte
 {
     Equal = 0,
@@ -25,15 +25,17 @@ public enum CompareOperator : byte
 /// </summary>
 public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, CompareOperator Operator)
 {
-    /// <summary>The shortest encoding: bounds what a count in the input may make the decoder allocate.</summary>
+    /// <summary>
+    /// The minimum encoded size. The decoder uses it to reject an impossible count before allocating.
+    /// </summary>
     internal const int EncodedBytesMin = 2 + 2 + 2 + 4;
 
     public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
-    /// <summary>For every target but <see cref="CompareTarget.Value"/>.</summary>
+    /// <summary>The operand for every target except <see cref="CompareTarget.Value"/>.</summary>
     public long Number { get; init; }
 
-    /// <summary>For <see cref="CompareTarget.Value"/>.</summary>
+    /// <summary>The operand for <see cref="CompareTarget.Value"/>.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
 
     internal int EncodedBytes =>
@@ -108,7 +110,8 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
     }
 
     /// <summary>
-    /// A missing key counts as zeros, but its value equals nothing and differs from nothing (etcd's rule).
+    /// Evaluates the comparison for a missing key. As in etcd, its numeric fields are 0, and every comparison of its
+    /// value is false.
     /// </summary>
     private bool HoldsForNothing() => Target != CompareTarget.Value && HoldsForOrder(0L.CompareTo(Number));
 

@@ -1,17 +1,17 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Deletes a key or a range (etcd v3 API, DeleteRangeRequest). No revision is used when nothing matches.
+/// Deletes a key or a range (etcd v3 API, DeleteRangeRequest). The revision is unchanged if no key matches.
 /// </summary>
 /// <param name="RangeEnd">
-/// Empty: the one key. A single zero byte: every key from <paramref name="Key"/> on. Else the excluded end.
+/// The exclusive end. Empty selects a single key, and one zero byte selects every key from <paramref name="Key"/> on.
 /// </param>
 public sealed record DeleteRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.ReturnPrevious;
 
     /// <summary>
-    /// Answer with the deleted keys and values. A node refuses the command if they do not fit one response
+    /// Whether to return the deleted keys and values. A node refuses the command if they do not fit one response
     /// (<see cref="CommandStatus.ResponseTooLarge"/>).
     /// </summary>
     public bool ReturnPrevious { get; init; }

@@ -1,6 +1,8 @@
 namespace Kvorum.Kv;
 
-/// <summary>Forgets sessions last used before a log index; proposed by the leader by its own clock.</summary>
+/// <summary>
+/// Drops the client sessions last used before a log index. The leader proposes it, based on its own clock.
+/// </summary>
 public sealed record ExpireSessions(ulong LastUsedBefore) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.Fair;

@@ -1,13 +1,13 @@
 namespace Kvorum.Kv;
 
-/// <summary>What is left of a lease.</summary>
-/// <param name="RenewedAt">The renewal it goes by: index of the log entry.</param>
+/// <summary>The remaining TTL of a lease.</summary>
+/// <param name="RenewedAt">The log index of the grant or renewal from which the time was measured.</param>
 public readonly record struct LeaseLeft(long Id, ulong RenewedAt, long Seconds);
 
 /// <summary>
-/// Writes down how long some leases have to live yet, by the clock of the leader that proposes it (etcd:
-/// LeaseCheckpointRequest): else a lease would live its whole time again after every restart. What was renewed since
-/// keeps its time, and another leader's log carries nothing of it, as with <see cref="LeaseExpire"/>.
+/// Records the remaining TTLs of leases, as measured by the proposing leader (etcd: LeaseCheckpointRequest). Without
+/// it, every restart would reset a lease to its full TTL. Like <see cref="LeaseExpire"/>, it has no effect on a lease
+/// that was renewed since, or if it is appended in another term.
 /// </summary>
 /// <param name="Leases">At most <see cref="LeasesMax"/>.</param>
 /// <param name="Term">The term in which it was proposed.</param>

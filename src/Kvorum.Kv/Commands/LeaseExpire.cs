@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Ends a lease whose time is over by the clock of the leader that proposes it. It comes to nothing when the lease was
-/// renewed since, or when another leader's log carries it: that one has a clock of its own (etcd #15247).
+/// Revokes a lease that has expired by the proposing leader's clock. It has no effect if the lease was renewed since,
+/// or if it is appended in another term, whose leader has its own clock (etcd #15247).
 /// </summary>
-/// <param name="RenewedAt">The renewal it goes by: index of the log entry.</param>
+/// <param name="RenewedAt">The log index of the grant or renewal from which the time was measured.</param>
 /// <param name="Term">The term in which it was proposed.</param>
 public sealed record LeaseExpire(long Id, ulong RenewedAt, ulong Term) : Command
 {

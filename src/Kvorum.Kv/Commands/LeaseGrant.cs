@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Makes a lease; keys put with its id end with it (etcd v3 API, LeaseGrantRequest). Uses no revision.
-/// <see cref="CommandResult.Count"/> is the time to live granted.
+/// Creates a lease (etcd v3 API, LeaseGrantRequest) without incrementing the revision. Keys attached to the lease are
+/// deleted when it ends. <see cref="CommandResult.Count"/> is the granted TTL.
 /// </summary>
-/// <param name="Id">Chosen by who proposes it; never 0.</param>
+/// <param name="Id">The lease id, chosen by the proposer; never 0.</param>
 /// <param name="TtlSeconds">1 to <see cref="TtlSecondsMax"/>.</param>
 public sealed record LeaseGrant(long Id, long TtlSeconds) : Command
 {

@@ -1,12 +1,12 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Lets a lease live its whole time again from now on (etcd v3 API, LeaseKeepAliveRequest). Uses no revision.
-/// <see cref="CommandResult.Count"/> is its time to live in seconds.
+/// Resets a lease to its full TTL (etcd v3 API, LeaseKeepAliveRequest) without incrementing the revision.
+/// <see cref="CommandResult.Count"/> is the TTL in seconds.
 /// </summary>
 /// <remarks>
-/// An entry of the log, unlike etcd's: so every node knows how long a lease has to live, a new leader too, and the
-/// end of a lease can be refused that was decided before the renewal.
+/// Unlike in etcd, a renewal goes through the log. Every node, including a new leader, therefore knows a lease's
+/// remaining time, and an expiry that was decided before the renewal can be rejected.
 /// </remarks>
 public sealed record LeaseRenew(long Id) : Command
 {

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Ends a lease and deletes its keys, all at one revision, in the order of keys (etcd v3 API, LeaseRevokeRequest);
-/// uses no revision when it has none. <see cref="CommandResult.Count"/> is how many keys were deleted.
+/// Revokes a lease and deletes its keys in key order, all at one revision (etcd v3 API, LeaseRevokeRequest). The
+/// revision is unchanged if the lease has no keys. <see cref="CommandResult.Count"/> is the number of deleted keys.
 /// </summary>
 public sealed record LeaseRevoke(long Id) : Command
 {

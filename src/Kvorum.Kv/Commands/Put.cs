@@ -12,20 +12,21 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     public long Lease { get; init; }
 
     /// <summary>
-    /// Puts the key on a new lease of this many seconds, which ends early when the key leaves it; 0 for none. Excludes
-    /// <see cref="Lease"/> and <see cref="KeepsLease"/>, and needs <see cref="ClusterVersion.Unattended"/>.
+    /// Attaches the key to a new lease with this TTL; 0 for none. The lease is revoked early if the key is detached. It
+    /// cannot be combined with <see cref="Lease"/> or <see cref="KeepsLease"/>, and needs
+    /// <see cref="ClusterVersion.Unattended"/>.
     /// </summary>
     public long TtlSeconds { get; init; }
 
     public bool ReturnPrevious { get; init; }
 
     /// <summary>
-    /// Write the value again that the key has; <see cref="CommandStatus.KeyNotFound"/> when there is no such key.
+    /// Whether to keep the key's current value. A missing key gives <see cref="CommandStatus.KeyNotFound"/>.
     /// </summary>
     public bool KeepsValue { get; init; }
 
     /// <summary>
-    /// Leave the key on the lease that it has; <see cref="CommandStatus.KeyNotFound"/> when there is no such key.
+    /// Whether to keep the key's current lease. A missing key gives <see cref="CommandStatus.KeyNotFound"/>.
     /// </summary>
     public bool KeepsLease { get; init; }
 
@@ -78,7 +79,8 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     }
 
     /// <summary>
-    /// What would keep it from being applied in a transaction. There etcd looks for the key first, else for the lease.
+    /// Returns the status that the put would have in a transaction. As in etcd, the key is checked before the lease
+    /// there, and after it for a standalone put.
     /// </summary>
     internal CommandStatus Check(KvTransaction kv) =>
         (KeepsValue || KeepsLease) && !kv.TryGet(Key.Span, out _) ? CommandStatus.KeyNotFound
@@ -88,17 +90,21 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     internal override CommandResult Apply(KvTransaction kv) =>
         Refuse(kv, Key.Span, Value.Length, TtlSeconds, BodyFlags) ?? ApplyChecked(kv);
 
-    /// <summary>In a transaction, which has checked the quotas for all its operations together.</summary>
+    /// <summary>
+    /// Applies the put without checking quotas. A transaction checks them for all its operations together.
+    /// </summary>
     internal CommandResult ApplyChecked(KvTransaction kv) =>
         Apply(kv, Key.Span, Value.Span, Lease, TtlSeconds, BodyFlags);
 
-    /// <returns>Null if there is room for the value and for the key's own lease.</returns>
+    /// <returns>The refusal, or null if the limits allow both the value and the lease for its TTL.</returns>
     internal static CommandResult? Refuse(
         KvTransaction kv, ReadOnlySpan<byte> key, int length, long ttlSeconds, CommandFlags flags) =>
         (ttlSeconds == 0 ? null : kv.RefuseLeases(1, replaced: kv.HasOwnLease(key) ? 1 : 0))
         ?? ((flags & CommandFlags.KeepsValue) != 0 ? null : kv.RefuseWrite(key, length));
 
-    /// <summary>Applies the body of a put straight out of the entry's bytes: the hot path builds no record.</summary>
+    /// <summary>
+    /// Applies a put directly from the entry's bytes, so that the hot path allocates no command object.
+    /// </summary>
     internal static CommandResult ApplyEncoded(KvTransaction kv, ref ByteReader input, CommandFlags flags)
     {
         var lease = ReadNumber(ref input, flags & CommandFlags.Lease);
@@ -114,7 +120,10 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
             : new CommandResult(CommandStatus.PermissionDenied, kv.Revision);
     }
 
-    /// <summary>A number that is there but 0 is malformed: it would be a second encoding of the same command.</summary>
+    /// <summary>
+    /// Reads a number if its flag is set. An explicit 0 is malformed, because it would be a second encoding of the same
+    /// command.
+    /// </summary>
     private static long ReadNumber(ref ByteReader input, CommandFlags flag)
     {
         if (flag is CommandFlags.None)

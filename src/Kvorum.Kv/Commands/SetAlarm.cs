@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Raises or lifts an alarm (etcd v3 API, AlarmRequest). Uses no revision. <see cref="CommandResult.Count"/> is 1 when
-/// the alarm stands now, or stood until now.
+/// Raises or clears an alarm (etcd v3 API, AlarmRequest) without incrementing the revision.
+/// <see cref="CommandResult.Count"/> is 1 if the alarm is active before or after the command.
 /// </summary>
 public sealed record SetAlarm(Alarm Alarm, bool IsRaised) : Command
 {

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Raises the <see cref="ClusterVersion"/>; a lower or equal version changes nothing. Uses no revision. Only the leader
-/// proposes it, as the last step of finalizing an upgrade.
+/// Raises the <see cref="ClusterVersion"/> without incrementing the revision. A lower or equal version changes nothing.
+/// Only the leader proposes it, as the last step of finalizing an upgrade.
 /// </summary>
 public sealed record SetClusterVersion(int Version) : Command
 {

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Replaces the quota of a prefix or user, or removes it if it has no limit. Uses no revision.
-/// <see cref="CommandResult.Count"/> is 1 if there was one. Needs <see cref="ClusterVersion.Quotas"/>, and the root
+/// Replaces the quota of a prefix or user, or removes it if no limit is given. The revision is unchanged.
+/// <see cref="CommandResult.Count"/> is 1 if a quota existed. Needs <see cref="ClusterVersion.Quotas"/>, and the root
 /// role while authentication is on.
 /// </summary>
 public sealed record SetQuota(Quota Quota) : Command

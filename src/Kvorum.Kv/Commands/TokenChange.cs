@@ -11,12 +11,14 @@ public enum TokenAction : byte
 
     Revoke = 2,
 
-    /// <summary>Makes the digest the <see cref="AuthState.MemberSecret"/>, unless one is set. No user may.</summary>
+    /// <summary>
+    /// Stores the digest as the <see cref="AuthState.MemberSecret"/>, unless one is set. Users are denied this action.
+    /// </summary>
     SetMemberSecret = 3,
 }
 
 /// <summary>
-/// Changes a token of the sender; a trusted sender may extend or revoke any. The auth revision stays.
+/// Changes a token of the sender; a trusted sender may extend or revoke any token. The auth revision is unchanged.
 /// <see cref="CommandResult.Count"/> is 1 if the token existed. Needs <see cref="ClusterVersion.Authentication"/>.
 /// </summary>
 /// <param name="Now">The proposer's clock. Both times are Unix milliseconds.</param>

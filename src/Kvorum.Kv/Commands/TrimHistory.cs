@@ -1,16 +1,16 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Tells whether a client's compaction would have succeeded had members not trimmed history. It knows only the entries
-/// that this replica applied since it started, so it is not part of the state. A trim that came in a snapshot or in the
-/// engine's files is unknown, and a session's retry gets the stored result: both report the revision as compacted.
+/// Detects a client's compaction that fails only because a trim (an automatic compaction to free space) came first. It
+/// covers only the entries that this replica applied since it started, so it is not replicated state. The client still
+/// gets "compacted" if the trim arrived in a snapshot or in engine files, or if a retry receives the stored result.
 /// </summary>
 internal sealed class TrimHistory
 {
     private long _trimmed;
     private long _requested;
 
-    /// <summary>Of the entry being applied.</summary>
+    /// <summary>Whether the entry being applied is a client's compaction that a trim has already covered.</summary>
     public bool IsAnticipated { get; set; }
 
     public void Note(Compact compact)

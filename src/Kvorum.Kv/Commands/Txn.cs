@@ -1,31 +1,33 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// If all compares hold, run <paramref name="Then"/>, else <paramref name="Else"/>; one revision for all (etcd v3 API,
-/// TxnRequest).
+/// A transaction (etcd v3 API, TxnRequest). It runs <paramref name="Then"/> if all compares hold, and
+/// <paramref name="Else"/> otherwise. All its writes share one revision.
 /// </summary>
 /// <remarks>
-/// As in etcd all compares, those of nested transactions too, look at the state before the transaction; reads look at
-/// the state the operations before them left. A part that fails makes the whole transaction change nothing.
+/// As in etcd, all compares, including nested ones, see the state before the transaction, while reads see the effects
+/// of earlier operations. If any operation fails, the transaction changes nothing.
 /// </remarks>
 public sealed record Txn(
     IReadOnlyList<Compare> Compares, IReadOnlyList<TxnOperation> Then, IReadOnlyList<TxnOperation> Else) : Command
 {
-    /// <summary>By default the most operations per branch and the most compares; nested ones count too.</summary>
+    /// <summary>The default limit on the number of compares, and on the operations in each branch.</summary>
     /// <remarks>
-    /// As in etcd a nested transaction may have this number less what each transaction around it has.
+    /// As in etcd, a nested transaction's limit is reduced by the size of each enclosing transaction.
     /// </remarks>
     public const int OperationsMax = 128;
 
-    /// <summary>By default the most operations and compares over all levels.</summary>
-    /// <remarks>Not etcd's: without it nesting multiplies, up to what fits into one command.</remarks>
+    /// <summary>The default limit on the operations and compares of all nesting levels together.</summary>
+    /// <remarks>
+    /// etcd has no such limit. Without it, nesting could multiply the operations up to a command's size limit.
+    /// </remarks>
     public const int OperationsTotalMax = 4_096;
 
-    /// <summary>The most levels of transactions, the outer one included.</summary>
+    /// <summary>The maximum nesting depth, including the outermost transaction.</summary>
     public const int DepthMax = 16;
 
     /// <summary>
-    /// Sizes stop growing here, so that the sum for a transaction that is far too large does not overflow.
+    /// Computed sizes saturate at this value, so that an oversized transaction cannot overflow the sum.
     /// </summary>
     private const int SizeCeiling = 1 << 29;
 
@@ -35,10 +37,10 @@ public sealed record Txn(
 
     internal override CommandFlags BodyFlags => CommandFlags.None;
 
-    /// <summary>Whether it changes nothing, whichever branches run: then it needs no place in the log.</summary>
+    /// <summary>Whether no branch writes, in which case the transaction need not go through the log.</summary>
     public bool IsReadOnly => ReadsOnly(Then) && ReadsOnly(Else);
 
-    /// <summary>Whether a branch, at any level, writes a value; deletes are none.</summary>
+    /// <summary>Whether any branch, at any nesting level, has a put or an append.</summary>
     internal bool HasPuts => PutsIn(Then) || PutsIn(Else);
 
     /// <summary>Whether a branch, at any level, reads or deletes a range of keys.</summary>
@@ -46,10 +48,10 @@ public sealed record Txn(
         operation is { Range.RangeEnd.IsEmpty: false } or { DeleteRange.RangeEnd.IsEmpty: false }
             or { Txn.HasRanges: true });
 
-    /// <summary>Runs a transaction that is read-only on a view, on any thread.</summary>
+    /// <summary>Runs a read-only transaction on a view. Thread-safe.</summary>
     public CommandResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 
-    /// <summary>The same with a limit on the memory that the rows of the response take.</summary>
+    /// <summary>Runs a read-only transaction on a view, with a limit on the memory of the response's rows.</summary>
     public CommandResult Execute(IEngineView view, long memoryBytesMax)
     {
         var state = new ViewState(view) { Budget = ResponseBudget.Of(memoryBytesMax) };
@@ -57,7 +59,10 @@ public sealed record Txn(
         return state.Budget.IsExceeded ? new CommandResult(CommandStatus.ResponseTooLarge, view.Revision) : result;
     }
 
-    /// <summary>Whether a range, at any level, spends the budget on values that it does not return.</summary>
+    /// <summary>
+    /// Whether a keys-only read at any level sorts by value, and so spends response budget on values that it does not
+    /// return.
+    /// </summary>
     internal bool SortsByOmittedValues => Any(static operation =>
         operation.Range is { KeysOnly: true, SortTarget: SortTarget.Value }
         || operation.Txn is { SortsByOmittedValues: true });

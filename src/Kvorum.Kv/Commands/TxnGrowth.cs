@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Decides before a transaction runs whether its net effect fits the quotas of all prefixes, so that it can move a key
-/// within a full one.
+/// Checks a transaction's net effect against all prefix quotas before it runs. Using the net effect lets it move a key
+/// within a prefix whose quota is full.
 /// </summary>
 internal sealed class TxnGrowth(KvTransaction kv)
 {
@@ -12,10 +12,10 @@ internal sealed class TxnGrowth(KvTransaction kv)
     /// <summary>The quotas that the writes fall under, in the order in which they were met.</summary>
     private readonly List<PrefixUse> _uses = [];
 
-    /// <summary>For lookups only.</summary>
+    /// <summary>The net growth per quota. It is never enumerated, because its order is not deterministic.</summary>
     private readonly Dictionary<PrefixUse, Growth> _sums = [];
 
-    /// <param name="length">Of the new value; null if it stays.</param>
+    /// <param name="length">The length of the new value; null if the value is kept.</param>
     public void AddWrite(ReadOnlyMemory<byte> key, int? length)
     {
         if (length is not null && kv.Quotas.State.Find(key.Span) is { } use)
@@ -29,7 +29,7 @@ internal sealed class TxnGrowth(KvTransaction kv)
     /// <returns>Null if the transaction fits.</returns>
     public QuotaExcess? Check()
     {
-        // A nested transaction may delete what an earlier one has put.
+        // Skip keys that are also deleted: a nested transaction may delete a key that an earlier one put.
         foreach (var (_, innermost, growth) in _writes.Where(write => !_deletes.Overlaps(write.Key, default)))
         {
             for (var use = innermost; use is not null; use = use.Parent)

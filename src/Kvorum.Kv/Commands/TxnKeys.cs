@@ -5,8 +5,8 @@ namespace Kvorum.Kv;
 /// TxnRequest). Branches of one nested transaction exclude each other, so they may share keys.
 /// </summary>
 /// <remarks>
-/// As in etcd the order of operations does not matter on one level, and a delete inside a nested transaction is held
-/// against what follows it only: a put in an earlier sibling is legal.
+/// As in etcd, the order of operations on one level does not matter. Among nested transactions, a delete conflicts only
+/// with later puts: a put in an earlier sibling is legal.
 /// </remarks>
 internal static class TxnKeys
 {

@@ -1,11 +1,13 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// One operation of a transaction's branch: exactly one is set. Its command carries no session of its own.
+/// One operation in a transaction's branch. Exactly one property is set, and its command has no session of its own.
 /// </summary>
 public sealed record TxnOperation
 {
-    /// <summary>The shortest encoding: bounds what a count in the input may make the decoder allocate.</summary>
+    /// <summary>
+    /// The minimum encoded size. The decoder uses it to reject an impossible count before allocating.
+    /// </summary>
     internal const int EncodedBytesMin = 2 + 4;
 
     public Put? Put { get; init; }
@@ -22,7 +24,7 @@ public sealed record TxnOperation
         (Put is null ? 0 : 1) + (Append is null ? 0 : 1) + (DeleteRange is null ? 0 : 1) + (Range is null ? 0 : 1)
         + (Txn is null ? 0 : 1);
 
-    /// <summary>The command set; null for a range.</summary>
+    /// <summary>The operation's command; null for a range read.</summary>
     internal Command? Command => (Command?)Put ?? (Command?)Append ?? (Command?)DeleteRange ?? Txn;
 
     /// <summary>The key this operation puts; false when it puts none.</summary>

@@ -5,10 +5,10 @@ namespace Kvorum.Kv;
 /// <summary>How a transaction reads a range.</summary>
 internal enum RangePlan
 {
-    /// <summary>Visits all of it in the newest state.</summary>
+    /// <summary>Scans the entire range in the newest state.</summary>
     Scan,
 
-    /// <summary>Reads it from a view: at an old revision, or in a transaction that does not write.</summary>
+    /// <summary>Reads from a view. Used at an old revision, and in a read-only transaction.</summary>
     View,
 
     /// <summary>Needs only <see cref="RangeCounts"/>.</summary>
@@ -17,20 +17,24 @@ internal enum RangePlan
     /// <summary>Visits the newest state up to the limit, and takes the count from <see cref="RangeCounts"/>.</summary>
     Forward,
 
-    /// <summary>As <see cref="Forward"/>, from the end. Only a view can, so it must be unwritten so far.</summary>
+    /// <summary>
+    /// Like <see cref="Forward"/>, but in descending order. Only a view can scan backward, so the transaction must not
+    /// have written to the range yet.
+    /// </summary>
     Backward,
 }
 
 /// <summary>
-/// One execution of a transaction. First, on the state before it, every compare is decided and every operation that
-/// will run is checked; then they run, and nothing can fail any more. So the engine needs no way back.
+/// One execution of a transaction, in two phases. The first evaluates the compares and validates the selected
+/// operations against the state before the transaction. The second runs them and cannot fail, so the engine needs no
+/// rollback.
 /// </summary>
 /// <remarks>
-/// The check may look at the old state because of the rule against duplicate keys (<see cref="TxnKeys"/>): what an
-/// append finds cannot have been written earlier in the same transaction.
+/// Validating against the old state is safe because duplicate keys are forbidden (<see cref="TxnKeys"/>): the value
+/// that an append reads cannot have been written earlier in the same transaction.
 /// </remarks>
 /// <param name="kv">The state it runs on.</param>
-/// <param name="writer">The same, where the transaction may write: in the log; else null.</param>
+/// <param name="writer">The writable form of that state while a log entry is applied; null for a read-only run.</param>
 internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
 {
     /// <summary>Which branch each transaction takes, in the order in which they are reached.</summary>
@@ -41,20 +45,24 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
     /// <summary>The reads of more than one key, in the order in which they run.</summary>
     private readonly Queue<(RangeQuery Range, RangePlan Plan)> _ranges = new();
 
-    /// <summary>The keys that the operations checked so far will write; null if no range could meet them.</summary>
+    /// <summary>
+    /// The keys that the operations checked so far will write; null in a read-only run, or if no operation has a range.
+    /// </summary>
     private KeyRanges? _written;
 
     private TxnWork? _work;
 
     private int _pathPosition;
 
-    /// <summary>The leases that the puts checked so far will grant.</summary>
+    /// <summary>The number of leases that the puts checked so far will grant.</summary>
     private int _grants;
 
-    /// <summary>The leases of the sender that those replace.</summary>
+    /// <summary>The number of the sender's existing leases that the new leases replace.</summary>
     private int _replaced;
 
-    /// <summary>The first read that cannot be served: told when all writes can be done, as by etcd.</summary>
+    /// <summary>
+    /// The status of the first failing read. As in etcd, it is reported only if all writes are valid.
+    /// </summary>
     private CommandStatus _readStatus;
 
     /// <returns>Null if the transaction can run.</returns>
@@ -172,7 +180,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return status;
         }
 
-        var delete = operation.DeleteRange!; // An operation has exactly one part: the decoder makes no other.
+        var delete = operation.DeleteRange!; // The decoder sets exactly one part, and only this one is left.
         _growth?.AddDelete(delete);
         _work?.AddDelete(delete, _written);
         _written?.Add(delete.Key, delete.RangeEnd);
@@ -186,7 +194,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return CommandStatus.FutureRevision;
         }
 
-        // Below 0 is the newest revision to a read of its own, and a compacted one here: as in etcd.
+        // As in etcd, a negative revision counts as compacted here, although a standalone read treats it as the newest.
         if (range.AtRevision != 0 && range.AtRevision < kv.CompactedRevision)
         {
             return CommandStatus.Compacted;
@@ -195,7 +203,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         var plan = PlanOf(range);
         if (plan is RangePlan.View or RangePlan.Backward)
         {
-            kv.OpenHistory(); // Before anything is written.
+            kv.OpenHistory(); // The view must be opened before the first write.
         }
 
         if (!range.RangeEnd.IsEmpty)

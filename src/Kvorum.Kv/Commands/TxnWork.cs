@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Adds up the work of a user's transaction while it is prepared: the comparisons that are evaluated, and the
-/// operations that will run. It counts only what every replica sees alike.
+/// Measures the work of a user's transaction while it is prepared: the comparisons that are evaluated, and the
+/// operations that will run. It counts only quantities that are equal on every replica.
 /// </summary>
 /// <remarks>
 /// Two kinds of work are free, because each takes at most one pass over the store, however often it is requested:
@@ -11,10 +11,12 @@ namespace Kvorum.Kv;
 /// <param name="quota">Null for the default limit, which grows with the largest range.</param>
 internal sealed class TxnWork(KvState kv, string user, long? quota)
 {
-    /// <summary>The default limit allows the largest range so many times.</summary>
+    /// <summary>The default limit allows this many passes over the transaction's largest range.</summary>
     private const int DefaultPasses = 8;
 
-    /// <summary>For finding a range, and for its tombstones, which differ between replicas.</summary>
+    /// <summary>
+    /// A fixed charge for seeking to a range and skipping its tombstones, whose number differs between replicas.
+    /// </summary>
     private const int UnitsPerRange = 200;
 
     private long _units;
@@ -43,7 +45,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota)
     /// <summary>Adds a write that reads the key's stored value.</summary>
     public void AddValue(ReadOnlyMemory<byte> key) => AddRead(new RangeQuery(key, default), RangePlan.Scan, null);
 
-    /// <param name="written">By the operations before it.</param>
+    /// <param name="written">The keys that earlier operations of the transaction write.</param>
     public void AddRead(RangeQuery range, RangePlan plan, KeyRanges? written)
     {
         var rows = new Reader(range, plan is RangePlan.Forward ? range.Limit : long.MaxValue, written, Begin());
@@ -70,7 +72,9 @@ internal sealed class TxnWork(KvState kv, string user, long? quota)
         Add(range.RangeEnd, rows.Tally);
     }
 
-    /// <summary>Adds the keys that a delete only passes, because the operations before it have deleted them.</summary>
+    /// <summary>
+    /// Charges a delete for the keys that it must skip because earlier operations have already deleted them.
+    /// </summary>
     public void AddDelete(DeleteRange delete, KeyRanges? written)
     {
         var tally = Begin();
@@ -94,7 +98,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota)
         _limit = quota ?? Math.Max(_limit, DefaultPasses * units);
     }
 
-    /// <summary>Visits the rows that a read will examine. It ends at the first row beyond so many results.</summary>
+    /// <summary>Visits the rows that a read will examine, and stops at the first result beyond the limit.</summary>
     private struct Reader(RangeQuery range, long resultsMax, KeyRanges? written, WorkTally tally) : IRowVisitor
     {
         public WorkTally Tally = tally;

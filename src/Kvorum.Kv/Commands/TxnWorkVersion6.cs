@@ -1,19 +1,20 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The work of a transaction at cluster version 6, whose logs must replay unchanged: one unit per key in the ranges of
-/// either branch, one per kibibyte of values that it may read, and a charge per range. Later: <see cref="TxnWork"/>.
+/// Measures a transaction's work by the rules of cluster version 6, whose logs must replay unchanged: one unit per key
+/// in the ranges of either branch, one per KiB of values that it may read, and a charge per range. Later versions use
+/// <see cref="TxnWork"/>.
 /// </summary>
 /// <remarks>
-/// A deleted key was paid for by its put, so a delete counts only if it may be repeated in vain: in a transaction that
-/// also puts, which a quota can refuse after looking at the keys.
+/// Deleting a key is normally free, because it can happen only once per put. A delete counts if the transaction also
+/// puts: a quota can then refuse it after the keys were scanned, so the scan can be repeated.
 /// </remarks>
 internal struct TxnWorkVersion6
 {
     /// <summary>The charge for the tombstones in a range, which differ between replicas.</summary>
     private const int UnitsPerRange = 200;
 
-    /// <summary>So few operations on single keys are not measured.</summary>
+    /// <summary>A transaction with at most this many operations, all on single keys, is not measured.</summary>
     private const int FreeOperations = 16;
 
     private const int SkippedKeysPerUnit = 16;
@@ -21,13 +22,15 @@ internal struct TxnWorkVersion6
     private long _max;
     private bool _countsDeletes;
 
-    /// <summary>Only for an estimate, which counts the tombstones themselves instead of a charge per range.</summary>
+    /// <summary>
+    /// The view of an estimate, which counts actual tombstones instead of a charge per range; otherwise null.
+    /// </summary>
     private IEngineView? _estimatedOn;
 
     private long _storedUnits;
     private long _ranges;
 
-    /// <summary>Counting ends soon after it has passed the limit.</summary>
+    /// <summary>The work counted so far. Counting stops soon after the limit is exceeded.</summary>
     public readonly long Units => _storedUnits + (_estimatedOn is null
         ? _ranges * UnitsPerRange
         : ((_estimatedOn as MemoryView)?.SkippedKeys ?? 0) / SkippedKeysPerUnit);

@@ -1,18 +1,20 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The work of a command as the proposing node sees it, in the units of <see cref="UserQuota.WorkMax"/>. It includes
-/// the deleted keys that the memory engine passes, which replicas drop at different times.
+/// The proposing node's estimate of a command's work, in the units of <see cref="UserQuota.WorkMax"/>. It includes the
+/// tombstones that the memory engine skips, which replicas drop at different times.
 /// </summary>
 public readonly struct WorkEstimate
 {
-    /// <summary>What depends on the stored keys. Counting ends soon after it has passed the maximum.</summary>
+    /// <summary>The work that depends on the stored keys. Counting stops soon after the maximum is exceeded.</summary>
     public long Units { get; internal init; }
 
-    /// <summary>The part for existing keys, in both branches, including those that are deleted.</summary>
+    /// <summary>
+    /// The part of <see cref="Units"/> for live keys in both branches, including keys that the command deletes.
+    /// </summary>
     public long StoredUnits { get; internal init; }
 
-    /// <summary>Always 0: no limit tells repeated work from other work.</summary>
+    /// <summary>Always 0, because no limit distinguishes repeated work from other work.</summary>
     public long RepeatedUnits { get; }
 
     /// <summary>Whether a command needs an estimate; otherwise its work is 0.</summary>

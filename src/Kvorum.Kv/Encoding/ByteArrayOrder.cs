@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>Keys by their bytes, unsigned: the order of the store.</summary>
+/// <summary>Compares keys lexicographically as unsigned bytes, which is the store's key order.</summary>
 public sealed class ByteArrayOrder : IComparer<byte[]>
 {
     public static readonly ByteArrayOrder Instance = new();

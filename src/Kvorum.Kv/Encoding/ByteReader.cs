@@ -19,12 +19,12 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public readonly int Remaining => _span.Length - _position;
 
-    /// <summary>What was not read yet; does not move.</summary>
+    /// <summary>The unread bytes. Accessing them does not advance the reader.</summary>
     public readonly ReadOnlySpan<byte> Rest => _span[_position..];
 
     public byte U8() => Take(1) is { Length: 1 } bytes ? bytes[0] : (byte)0;
 
-    /// <summary>A byte that is an enumeration's number: fails above the largest one known.</summary>
+    /// <summary>Reads a one-byte enum value, and fails if it exceeds the maximum.</summary>
     public byte U8AtMost(byte max)
     {
         var value = U8();
@@ -61,8 +61,8 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     }
 
     /// <summary>
-    /// A 16-bit count of things of at least <paramref name="bytesMin"/> each: fails above <paramref name="max"/>, and
-    /// when so many cannot be there.
+    /// Reads a 16-bit count of items of at least <paramref name="bytesMin"/> bytes each. Fails if it exceeds
+    /// <paramref name="max"/>, or if the remaining input is too short for that many.
     /// </summary>
     public int Count(int max, int bytesMin)
     {

@@ -2,7 +2,9 @@ using System.Buffers;
 
 namespace Kvorum;
 
-/// <summary>Allocates what may be as large as a value. Compiled into each project that does so.</summary>
+/// <summary>
+/// Allocates arrays that may be as large as a stored value. This file is compiled into each project that needs it.
+/// </summary>
 /// <remarks>
 /// Under a heap limit, .NET 10 can refuse a large array while a third of the heap is free: regions that held small
 /// objects stay committed, and count against the limit until an aggressive collection returns them. The reverse
@@ -17,11 +19,13 @@ internal static class LargeArray
 
     private const long GarbageBytesMin = 32 << 20;
 
-    /// <summary>The bytes of large arrays that were allocated since a full collection, and its number.</summary>
+    /// <summary>
+    /// The bytes of large arrays allocated since the full garbage collection numbered <see cref="_collection"/>.
+    /// </summary>
     private static long _newBytes;
     private static int _collection;
 
-    /// <summary>Its content is undefined.</summary>
+    /// <summary>Allocates an uninitialized array.</summary>
     public static byte[] Allocate(int length)
     {
         KeepHeadroom(length);
@@ -34,7 +38,7 @@ internal static class LargeArray
         return Retry(static bytes => new byte[bytes], length);
     }
 
-    /// <summary>From the shared pool.</summary>
+    /// <summary>Rents an array from the shared pool.</summary>
     public static byte[] Rent(int length) => Retry(static bytes => ArrayPool<byte>.Shared.Rent(bytes), length);
 
     public static byte[] Copy(ReadOnlySpan<byte> bytes)
@@ -43,7 +47,9 @@ internal static class LargeArray
         return Retry(static source => source.ToArray(), bytes);
     }
 
-    /// <summary>Collects before an allocation of this size would take the room that small objects need.</summary>
+    /// <summary>
+    /// Collects garbage if an allocation of this size would leave too little memory for small objects.
+    /// </summary>
     public static void KeepHeadroom(long length)
     {
         if (length < LargeBytes)
@@ -74,7 +80,7 @@ internal static class LargeArray
         static long SurvivorsOf(GCMemoryInfo collection) => collection.HeapSizeBytes - collection.FragmentedBytes;
     }
 
-    /// <param name="allocate">Has no effect but its result.</param>
+    /// <param name="allocate">Must have no side effects, because it may be called several times.</param>
     public static TResult Retry<TState, TResult>(Func<TState, TResult> allocate, TState state)
         where TState : allows ref struct
     {
@@ -92,8 +98,9 @@ internal static class LargeArray
     }
 
     /// <summary>
-    /// The collector lets dead large arrays grow in proportion to live ones, which hold the memory engine's data. This
-    /// allows them only in proportion to the old small objects, on which the work of a collection depends.
+    /// Starts a background collection once new large arrays outgrow generation 2, whose size determines a collection's
+    /// cost. By itself, the collector lets dead large arrays grow in proportion to the live ones, which hold all of the
+    /// memory engine's data.
     /// </summary>
     private static void LimitGarbage(long length, GCMemoryInfo last)
     {

@@ -4,19 +4,18 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-// The one file of the engine with Unsafe: rows and tree nodes are laid into large byte arrays, so that the
-// collector sees
-// a few hundred arrays instead of millions of objects (measured in DESIGN.md), and laying structures into bytes needs a
-// reinterpretation. Everything goes through interior references the collector knows, never through raw pointers: an
-// array
-// cannot be taken away while a span points into it.
+// This is the engine's only file that uses Unsafe. Rows and tree nodes are stored in large byte arrays, so that the
+// garbage collector sees a few hundred arrays instead of millions of objects (measured in DESIGN.md), and those bytes
+// must be reinterpreted as structs. All access uses managed references rather than raw pointers, so an array cannot be
+// freed while a span points into it.
 
 /// <summary>The fixed part of a stored row (or of a separator key of the tree); key and value follow it.</summary>
 [StructLayout(LayoutKind.Sequential, Pack = 8)]
 internal struct RowHead
 {
-    /// <summary>Address of the version before this one; 0 for none. Readers follow it while the writer changes
-    /// it.</summary>
+    /// <summary>
+    /// The address of the previous version; 0 for none. Readers may follow it while the writer changes it.
+    /// </summary>
     public ulong Older;
 
     /// <summary>Address of the version after this one; 0 for the newest. Only the writer uses it.</summary>
@@ -50,10 +49,10 @@ internal enum RowMarks : byte
 {
     None = 0,
 
-    /// <summary>Dropped: its bytes wait for their chunk.</summary>
+    /// <summary>The row was released. Its bytes are reclaimed together with its chunk.</summary>
     Dropped = 1,
 
-    /// <summary>Stands in the <see cref="ChangeQueue"/>.</summary>
+    /// <summary>The row is in the <see cref="ChangeQueue"/>.</summary>
     Queued = 2,
 
     /// <summary>A queued row that is a tombstone, or replaces older rows.</summary>
@@ -61,20 +60,20 @@ internal enum RowMarks : byte
 }
 
 /// <summary>
-/// Memory for rows and tree nodes. Rows are laid one after the other into chunks; a chunk whose rows are all dropped is
-/// used again, and a chunk that is mostly dropped is emptied by moving the rest. An address is chunk and offset; 0
-/// is none.
+/// Allocates memory for rows and tree nodes. Rows are appended to chunks. A chunk is reused once all its rows are
+/// dropped, and a sparse chunk is emptied by moving its live rows. An address consists of a chunk number and an offset;
+/// 0 means null.
 /// </summary>
 /// <remarks>
-/// One writer; any number of readers follow addresses they loaded with acquire semantics. A released row carries
-/// the epoch of its release and is used again only when every view that could have seen it is closed.
+/// There is one writer, and any number of readers that load addresses with acquire semantics. Reclamation is
+/// epoch-based: released memory is reused only after every view that could have seen it is closed.
 /// </remarks>
 internal sealed class Arena
 {
     /// <summary>Bytes of a row before its key.</summary>
     public const int RowHeadBytes = 60;
 
-    /// <summary>Words of a tree node.</summary>
+    /// <summary>The size of a tree node, in 64-bit words.</summary>
     public const int NodeWords = 128;
 
     private const int NodeBytes = NodeWords * sizeof(ulong);
@@ -84,24 +83,29 @@ internal sealed class Arena
     /// <summary>A row above this gets a chunk of its own, so that the unused end of a chunk stays small.</summary>
     private const int SharedRowBytesMax = ChunkBytesMax / 8;
 
-    /// <summary>Empty chunks kept for the next rows, at most this part of all bytes; the rest goes back to the
-    /// collector.</summary>
+    /// <summary>
+    /// At most an eighth of the memory is kept as empty spare chunks. The rest is left to the garbage collector.
+    /// </summary>
     private const int SpareDivisor = 8;
 
     /// <summary>
-    /// A chunk with less of its bytes live is emptied. Lower saves moving, higher saves memory: at 45 a moved row
-    /// frees more
-    /// room than it takes, and rows take at most 2.2 times their size.
+    /// A chunk is emptied when less than this percentage of it is live. A lower value moves fewer rows, and a higher
+    /// one saves memory. At 45, moving frees more space than it takes, and rows occupy at most 2.2 times their size.
     /// </summary>
     private const int SparsePercent = 45;
 
-    /// <summary>Waste of this part of the data is tolerated even above the goal, to bound moving.</summary>
+    /// <summary>
+    /// Waste of up to 1/16 of the data is tolerated even above <see cref="BytesGoal"/>, to limit how many rows are
+    /// moved.
+    /// </summary>
     private const int WasteDivisor = 16;
 
-    /// <summary>The part of a chunk that may stay unused at its end, and that emptying one must gain.</summary>
+    /// <summary>
+    /// Up to 1/32 of a chunk may stay unused at its end, and emptying a chunk must gain more than that share.
+    /// </summary>
     private const int SlackDivisor = 32;
 
-    /// <summary>The part of all bytes that free nodes, spare chunks or drained chunks may each take.</summary>
+    /// <summary>Free nodes, spare chunks and drained chunks may each take 1/64 of the memory.</summary>
     private const int IdleDivisor = 64;
 
     private readonly Queue<(long Epoch, int Chunk)> _drained = new();
@@ -116,7 +120,7 @@ internal sealed class Arena
     private long _lastReleaseEpoch;
     private long _drainedBytes;
 
-    /// <summary>Of the nodes taken from chunks, including those that are in the pool again.</summary>
+    /// <summary>The bytes of all nodes allocated from chunks, including those returned to the pool.</summary>
     private long _nodeBytes;
 
     private enum ChunkKind : byte
@@ -137,10 +141,12 @@ internal sealed class Arena
     /// <summary>Bytes of rows not dropped and of the nodes in the tree.</summary>
     public long DataBytes => BytesLive + _nodeBytes - ((long)Nodes.Count * NodeBytes);
 
-    /// <summary>Above this, the emptiest chunks are emptied even if they are not sparse.</summary>
+    /// <summary>
+    /// The target memory use. Above it, the least occupied chunks are emptied even if they are not sparse.
+    /// </summary>
     public long BytesGoal { get; set; } = long.MaxValue;
 
-    /// <summary>Whether something released waits for views to close.</summary>
+    /// <summary>Whether released chunks are waiting for views to close.</summary>
     public bool HasReleased => _drained.Count > 0;
 
     public NodePool Nodes { get; } = new();
@@ -164,7 +170,7 @@ internal sealed class Arena
             ref Unsafe.Add(ref start, RowHeadBytes), Unsafe.As<byte, RowHead>(ref start).KeyLength);
     }
 
-    /// <summary>Room for the key and value of a new row, to be filled before its address is published.</summary>
+    /// <summary>The bytes of a row's key and value. For a new row, fill them before publishing its address.</summary>
     public Span<byte> Body(ulong address)
     {
         ref var head = ref Head(address);
@@ -212,8 +218,9 @@ internal sealed class Arena
         return Take(_rowChunk, bytes);
     }
 
-    /// <summary>Gives a row's bytes back; they stay readable until all views of this epoch and before are
-    /// closed.</summary>
+    /// <summary>
+    /// Releases a row. Its bytes stay readable until all views of this and earlier epochs are closed.
+    /// </summary>
     public void ReleaseRow(ulong address, long epoch)
     {
         ref var head = ref Head(address);
@@ -250,7 +257,7 @@ internal sealed class Arena
     }
 
     /// <summary>Releases chunks of nodes when many nodes are free, as after a mass delete.</summary>
-    /// <returns>Which nodes the tree must move now; null for none.</returns>
+    /// <returns>A predicate for the nodes that the tree must now move; null if there are none.</returns>
     public Func<ulong, bool>? ReleaseSurplusNodes(long epoch)
     {
         var surplus = (long)Nodes.FreeCount * NodeBytes;
@@ -277,7 +284,7 @@ internal sealed class Arena
         bool IsReleased(ulong node) => _uses[(int)(node >> 32)].Kind == ChunkKind.Drained;
     }
 
-    /// <summary>Makes usable again what was released before the epoch of the oldest view that may be open.</summary>
+    /// <summary>Reclaims the chunks that were released before the epoch of the oldest open view.</summary>
     public void Reclaim(long oldestOpenEpoch)
     {
         while (_drained.TryPeek(out var drained) && drained.Epoch < oldestOpenEpoch)
@@ -303,7 +310,7 @@ internal sealed class Arena
                 }
             }
 
-            // Drained by now, and perhaps in use again under the same number: then its mark is gone.
+            // The chunk is drained by now. If its number has been reused, IsSparse was reset.
             _sparse.Dequeue();
         }
 
@@ -312,7 +319,8 @@ internal sealed class Arena
 
     private static ulong Address(int chunk, int offset) => ((ulong)(uint)chunk << 32) | (uint)offset;
 
-    // The table is read after the address was: whoever published the address had published the table before.
+    // The chunk table is read after the address. The writer publishes them in the opposite order, so the chunk is
+    // present.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ref byte At(ulong address) => ref Unsafe.Add(
         ref MemoryMarshal.GetArrayDataReference(ChunkOf((int)(address >> 32))), (nint)(uint)address);
@@ -320,7 +328,10 @@ internal sealed class Arena
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private byte[] ChunkOf(int chunk) => _chunks[chunk]!; // An address never outlives its chunk.
 
-    /// <summary>Not while drained chunks wait for views: moving would then only take more memory.</summary>
+    /// <summary>
+    /// Selects the least occupied chunk for emptying if memory exceeds the goal. It does nothing while many drained
+    /// chunks wait for views, because moving rows would then only take more memory.
+    /// </summary>
     private bool TryChooseEmptiest(out int emptiest)
     {
         emptiest = 0;
@@ -369,8 +380,9 @@ internal sealed class Arena
         }
     }
 
-    /// <summary>An array for a new chunk: small while little is stored, so that an engine with a hundred keys stays
-    /// small.</summary>
+    /// <summary>
+    /// Returns an array for a new chunk. Chunk sizes grow with the data, so that a small store uses little memory.
+    /// </summary>
     private byte[] TakeArray(int bytesMin)
     {
         var bytes = ChunkBytesMin;
@@ -409,7 +421,7 @@ internal sealed class Arena
         return chunk;
     }
 
-    /// <summary>Notes a chunk that takes no more rows when it has become sparse or empty.</summary>
+    /// <summary>Queues a closed chunk for reclamation if it is empty, or for moving its rows if it is sparse.</summary>
     private void Retire(int chunk)
     {
         ref var use = ref _uses[chunk];

@@ -3,12 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The rows written since the last compaction, by rising revision: the work list of compaction, and the index in which
-/// a watch finds what it has missed.
+/// The rows written since the last compaction, in revision order. Compaction uses it as its work list, and watches use
+/// it to find missed events.
 /// </summary>
 /// <remarks>
-/// A position is used only once, so views read while the writer adds and removes. A view keeps every row that was in
-/// the queue when it was opened.
+/// Positions are never reused, so views can read while the writer adds and removes. A view retains every row that was
+/// in the queue when it was opened.
 /// </remarks>
 internal sealed class ChangeQueue(Arena arena)
 {
@@ -74,7 +74,7 @@ internal sealed class ChangeQueue(Arena arena)
         return low;
     }
 
-    /// <summary>A queued row lies at another address now.</summary>
+    /// <summary>Updates the address of a queued row that was moved.</summary>
     public void Move(in RowHead head, ulong from, ulong to)
     {
         var position = Find(new Revision(head.Main, head.Sub));
@@ -82,8 +82,10 @@ internal sealed class ChangeQueue(Arena arena)
         Volatile.Write(ref BlockOf(position).AsSpan()[(int)(position % EntriesPerBlock)], to);
     }
 
-    /// <summary>Restores the order after rows were loaded key by key.</summary>
-    /// <param name="compacted">Rows before this revision leave the queue, unless they supersede something.</param>
+    /// <summary>Sorts the queue by revision, after a snapshot's rows were loaded in key order.</summary>
+    /// <param name="compacted">
+    /// Rows before this revision are dequeued, unless they are tombstones or supersede older rows.
+    /// </param>
     public void Order(long compacted)
     {
         for (var loaded = _end; _start < loaded;)
@@ -129,6 +131,8 @@ internal sealed class ChangeQueue(Arena arena)
             ? blocks.Items[index]
             : null;
 
-    /// <param name="First">The number of the first item. Items before the start and after the end are null.</param>
+    /// <param name="First">
+    /// The block number of the first item. Items outside the queue's current extent are null.
+    /// </param>
     private sealed record Blocks(long First, ulong[]?[] Items);
 }

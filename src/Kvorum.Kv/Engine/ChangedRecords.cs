@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// What changed beside the rows and is not staged yet, as its tables note it. An engine that keeps nothing needs no
-/// notes.
+/// The sessions, leases and alarms that have changed but are not yet staged in the engine. It is used only with an
+/// engine that persists records.
 /// </summary>
-/// <remarks>Something may be noted twice: what counts is how it is when it is staged.</remarks>
+/// <remarks>An item may be listed twice. That is harmless, because staging writes its current state.</remarks>
 internal sealed class ChangedRecords
 {
     public List<UInt128> Sessions { get; } = [];

@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
-/// <summary>No key from the start up to the excluded end exists at a time or later.</summary>
-/// <param name="Since">That time, in the engine's own unit.</param>
+/// <summary>A key range, with an exclusive end, that has had no live key since a given time.</summary>
+/// <param name="Since">The time since which the range is empty, in a unit that the engine chooses.</param>
 internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 {
-    /// <summary>How often the run that a scan found was split to give this part.</summary>
+    /// <summary>How many splits of the originally cached range produced this part.</summary>
     public int Splits { get; init; }
 
     public int Bytes => 128 + Start.Length + End.Length;
@@ -16,18 +16,20 @@ internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 
 /// <summary>An immutable state of <see cref="DeletedRanges"/>.</summary>
 /// <param name="Ranges">Sorted and disjoint.</param>
-/// <param name="Latest">No range is empty since a later time.</param>
+/// <param name="Latest">An upper bound of <see cref="DeletedRange.Since"/> over all ranges.</param>
 internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
 {
-    /// <summary>Beyond this, the ranges that were split most often are forgotten.</summary>
+    /// <summary>The size limit. Beyond it, the ranges that were split most often are evicted.</summary>
     public const int BytesMax = 256 * 1024;
 
-    /// <summary>A scan is about to add a run, and must not if a key is created meanwhile.</summary>
+    /// <summary>
+    /// Whether a scan is about to add a range. Creating a key clears the flag, which makes that attempt fail.
+    /// </summary>
     public bool IsAdding { get; init; }
 
     private long Bytes { get; init; }
 
-    /// <summary>The range with this key, if it was empty at that time.</summary>
+    /// <summary>Returns the range that contains the key, if it was already empty at the given time.</summary>
     public DeletedRange? Find(ReadOnlySpan<byte> key, long time) =>
         Search(key) is >= 0 and var index && Ranges[index].Since <= time ? Ranges[index] : null;
 
@@ -44,7 +46,7 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
     public bool Covers(DeletedRange run) => run.IsEmpty
         || (Find(run.Start, long.MaxValue) is { } known && run.End.AsSpan().SequenceCompareTo(known.End) <= 0);
 
-    /// <summary>Splits the range with this key.</summary>
+    /// <summary>Returns a set without the key, by splitting the range that contains it.</summary>
     public DeletedRangeSet Without(ReadOnlySpan<byte> key)
     {
         if (Search(key) is not (>= 0 and var index))
@@ -57,7 +59,7 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         return Replace(index, index + 1, Array.FindAll(parts, static part => !part.IsEmpty), Latest);
     }
 
-    /// <summary>Replaces the ranges that a run overlaps by their union with it.</summary>
+    /// <summary>Returns a set in which the given range is added and merged with those that it overlaps.</summary>
     public DeletedRangeSet With(DeletedRange run)
     {
         var (head, tail) = (Search(run.Start), Search(run.End));
@@ -88,7 +90,7 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         var bytes = Bytes + BytesOf(added) - BytesOf(Ranges[from..to]);
         if (bytes > BytesMax)
         {
-            // Half of the bytes go at once, so that few changes pay for the sorting.
+            // Evict down to half of the limit, to amortize the cost of sorting.
             var sum = 0;
             var kept = ranges.Index()
                 .OrderBy(static entry => entry.Item.Splits).ThenByDescending(static entry => entry.Item.Since)

@@ -1,28 +1,36 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A cache of key ranges that hold only deleted keys, such as those that a lock or a queue leaves. Scans on any thread
-/// add the long runs that they pass, and later scans jump over them. The writer splits a range when it creates a key.
+/// A cache of key ranges that hold only tombstones, such as those that a lock or a queue leaves behind. Scans on any
+/// thread add the long runs of tombstones that they find, and later scans skip them. The writer splits a range when it
+/// creates a key in it.
 /// </summary>
 internal sealed class DeletedRanges
 {
-    /// <summary>A full log of creations is replaced, and scans that began before that add no run.</summary>
+    /// <summary>
+    /// The size of the log of created keys. A full log is replaced, and scans that need the old one add no range.
+    /// </summary>
     public const int LogBytes = 256 * 1024;
 
     private const int AttemptsMax = 4;
 
     private volatile DeletedRangeSet _known = new([], Latest: 0);
 
-    /// <summary>The latest creations, which a running scan may not have seen. Kept from the first run on.</summary>
+    /// <summary>
+    /// Recently created keys, which a running scan may have missed. Logging starts after the first call of
+    /// <see cref="Add"/>.
+    /// </summary>
     private volatile KeyLog? _log;
 
     private volatile bool _isLogWanted;
     private long _lastCreation;
 
-    /// <summary>True of the revisions that are published now. Later ones may have keys in its ranges.</summary>
+    /// <summary>
+    /// The cached ranges. They are valid for the revisions published so far; later revisions may create keys in them.
+    /// </summary>
     public DeletedRangeSet Known => _known;
 
-    /// <summary>Notes a new key before its revision is published. Writer only.</summary>
+    /// <summary>Records a new key. The writer calls it before publishing the key's revision.</summary>
     public void OnCreated(ReadOnlySpan<byte> key, long revision)
     {
         if (_isLogWanted && _log?.TryAppend(key, revision, isCreated: true) is not true)
@@ -31,7 +39,8 @@ internal sealed class DeletedRanges
             _log = next.TryAppend(key, revision, isCreated: true) ? next : null;
         }
 
-        // The exchange is a fence: either a concurrent Add sees this creation, or its announcement is replaced here.
+        // The exchange is a memory fence: either a concurrent Add sees this creation, or the loop below replaces the
+        // set and makes that Add retry.
         Interlocked.Exchange(ref _lastCreation, Math.Max(_lastCreation, revision));
         for (var known = _known; !TryReplace(known, known.Without(key));)
         {
@@ -39,7 +48,9 @@ internal sealed class DeletedRanges
         }
     }
 
-    /// <summary>Adds a run, unless it is unknown which keys were created since the scan's state.</summary>
+    /// <summary>
+    /// Caches a run of tombstones, unless it is unknown which keys were created after the scanned revision.
+    /// </summary>
     /// <param name="seenRevision">The scan saw every key that was created up to this revision.</param>
     public void Add(DeletedRange run, long seenRevision)
     {

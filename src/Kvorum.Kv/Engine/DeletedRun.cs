@@ -1,11 +1,13 @@
 namespace Kvorum.Kv;
 
-/// <summary>Follows a scan, in either direction, through adjacent keys that were deleted by its revision.</summary>
+/// <summary>
+/// Tracks a run of adjacent deleted keys during a forward or backward scan, for <see cref="DeletedRanges"/>.
+/// </summary>
 /// <param name="seenRevision">The scan sees every key that was created up to this revision.</param>
-/// <param name="stepsPerSearch">A search of the known ranges costs about so many of the scan's steps.</param>
+/// <param name="stepsPerSearch">The approximate cost of one cache lookup, in scan steps.</param>
 internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevision, int stepsPerSearch)
 {
-    /// <summary>A run is worth remembering if it is long enough for so many searches.</summary>
+    /// <summary>A run is cached only if scanning it costs at least this many cache lookups.</summary>
     private const int SearchesMin = 8;
 
     private byte[]? _first;
@@ -14,8 +16,8 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
 
     public int Steps { get; private set; }
 
-    /// <summary>Passes a row that was deleted or superseded. Only the run's last key may have a newer row.</summary>
-    /// <returns>A known range with the key, which the scan jumps over.</returns>
+    /// <summary>Extends the run by a deleted or superseded row. Only the run's last key may have a newer row.</summary>
+    /// <returns>A cached range that contains the key and that the scan can skip, or null.</returns>
     public DeletedRange? Extend(ReadOnlySpan<byte> key, long rowRevision)
     {
         _since = Math.Max(_since, rowRevision);

@@ -11,7 +11,9 @@ public interface IDeltaEngine : IEngine
 {
     internal const int ListBytesPerDeltaDefault = 256;
 
-    /// <summary>A chain may have about one delta per this many bytes of list. More favours reads over space.</summary>
+    /// <summary>
+    /// The list bytes per delta, which bounds a chain's length. A higher value makes reads faster but uses more space.
+    /// </summary>
     int ListBytesPerDelta => ListBytesPerDeltaDefault;
 
     /// <summary>As <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>

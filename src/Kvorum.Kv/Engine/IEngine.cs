@@ -3,21 +3,21 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Multi-version rows under byte keys: all a storage engine must be. The port stands at the level of MVCC rows, not of
-/// ordered bytes, because (why: src/Kvorum.Kv/DESIGN.md).
+/// A storage engine, which stores multi-version (MVCC) rows under byte keys. src/Kvorum.Kv/DESIGN.md explains why the
+/// interface deals in rows rather than in an ordered map of bytes.
 /// </summary>
 /// <remarks>
-/// Writer calls (all but <see cref="OpenView"/> and <see cref="Flush"/>) come from one thread. Keys order as unsigned
-/// bytes. What is put or deleted is staged: the writer's own reads see it at once, views only after <see
-/// cref="Publish"/>. An <see cref="EngineCorruptException"/> or <see cref="System.IO.IOException"/> must stop the node;
-/// any other exception is a bug in the engine. The contract is executable: subclass <c>EngineContractTests</c>.
+/// A single writer thread makes all calls that are not documented as thread-safe. Keys are ordered as unsigned bytes.
+/// Puts and deletes are staged: the writer's own reads see them at once, and views only after <see cref="Publish"/>. An
+/// <see cref="EngineCorruptException"/> or <see cref="System.IO.IOException"/> must stop the node; any other exception
+/// is a bug in the engine. To test an implementation, subclass <c>EngineContractTests</c>.
 /// </remarks>
 public interface IEngine : IDisposable
 {
     /// <summary>The log index published last; 0 when empty. An engine in memory always starts at 0.</summary>
     LogIndex Applied { get; }
 
-    /// <summary>The revision published last; etcd's counting: 1 when empty, the first write makes 2.</summary>
+    /// <summary>The last published revision. As in etcd, an empty store is at 1, and the first write gets 2.</summary>
     long Revision { get; }
 
     /// <summary>Rows superseded at or before this revision may be gone; 0 when never compacted.</summary>
@@ -36,9 +36,9 @@ public interface IEngine : IDisposable
     long HistoryBytes => 0;
 
     /// <summary>
-    /// The revision to compact at to free so many bytes, or all history if it is smaller; 0 if there is none. Rows that
-    /// are compacted but not dropped yet count as freed. One call looks at a bounded number of rows, so it may
-    /// free less.
+    /// Returns the revision to compact to in order to free the given bytes, or all history if that is less; 0 if there
+    /// is no history. Compacted rows that are not yet dropped count as freed. A call examines a bounded number of rows,
+    /// so the compaction may free less.
     /// </summary>
     long FindCompaction(long bytes) => 0;
 
@@ -69,55 +69,55 @@ public interface IEngine : IDisposable
     void Delete(ReadOnlySpan<byte> key, Revision revision);
 
     /// <summary>
-    /// Stages: drop every row superseded at or before <paramref name="revision"/> and every tombstone before it, now or
-    /// little by little.
+    /// Stages a compaction, which drops every row superseded at or before <paramref name="revision"/> and every
+    /// tombstone before it. The engine may drop them incrementally.
     /// </summary>
     void Compact(long revision);
 
     /// <summary>
-    /// Has a node told, from whatever thread, when a view finds stored bytes damaged: its reader's exception alone
-    /// would let the node run on.
+    /// Registers a callback that runs, on any thread, when a view detects corruption. The exception alone reaches only
+    /// the reader, and would not stop the node.
     /// </summary>
     void TellOfDamage(Action<EngineCorruptException> tell)
     {
     }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Ensures that the disk has enough free space. Thread-safe.</summary>
     /// <exception cref="System.IO.IOException">
-    /// The disk has less room than the engine's next files may take; its HResult is ENOSPC.
+    /// The free space is less than the engine's next files may need. The HResult is ENOSPC.
     /// </exception>
     void DemandRoom()
     {
     }
 
-    /// <summary>As <see cref="DemandRoom"/>, but only for what <see cref="Flush"/> would write now.</summary>
+    /// <summary>
+    /// Like <see cref="DemandRoom"/>, but checks only the disk space that <see cref="Flush"/> would need now.
+    /// </summary>
     void DemandRoomToFlush()
     {
     }
 
-    /// <summary>Makes everything staged visible to new views at once, with the log index it belongs to.</summary>
+    /// <summary>Atomically makes all staged changes visible to new views, together with their log index.</summary>
     void Publish(LogIndex applied, long revision);
 
     /// <summary>
-    /// Does a bounded piece of background work (dropping old rows, reusing their memory). False: nothing left to do.
+    /// Does a bounded amount of background work, such as dropping old rows. Returns false if no work is left.
     /// </summary>
     bool DoMaintenance();
 
-    /// <summary>
-    /// Makes what was published survive a power failure, as far as this engine can. Any thread; waits for the disk.
-    /// </summary>
-    /// <returns>The log index the engine will still have after one; 0 for an engine in memory.</returns>
+    /// <summary>Makes the published state durable, if the engine can, and waits for the disk. Thread-safe.</summary>
+    /// <returns>The log index that will survive a power failure; 0 for an in-memory engine.</returns>
     LogIndex Flush();
 
     /// <summary>
-    /// Opens a read-only view of the last publish. Any thread. Costs nothing, never blocks the writer; holds memory
-    /// until disposed.
+    /// Opens a read-only view of the last published state. It is cheap and never blocks the writer, but the view
+    /// retains memory until it is disposed. Thread-safe.
     /// </summary>
     IEngineView OpenView();
 
     /// <summary>
-    /// Empties the engine, for loading a snapshot. No view may be open on the new state before the next publish; open
-    /// views stay as they are.
+    /// Empties the engine before a snapshot is loaded. Views must not see the new state before the next publish, and
+    /// open views are unaffected.
     /// </summary>
     void Clear();
 
@@ -130,8 +130,8 @@ public interface IEngine : IDisposable
     }
 
     /// <summary>
-    /// Loads one row of a snapshot: rows come by key, then by rising revision, tombstones included; ends with
-    /// <see cref="Publish"/>. Faster than <see cref="Put"/> because rows come in order.
+    /// Loads one row of a snapshot. Rows, including tombstones, arrive sorted by key and then revision, which makes
+    /// this faster than <see cref="Put"/>. <see cref="Publish"/> completes the load.
     /// </summary>
     void Load(in Row row);
 
@@ -139,8 +139,8 @@ public interface IEngine : IDisposable
     void LoadCompacted(long revision);
 
     /// <summary>
-    /// Whether the engine still has its rows after a restart. Then it also keeps records: what the state machine has
-    /// beside rows must be of the same moment. An engine in memory keeps none and does nothing here.
+    /// Whether the engine persists its rows across restarts. If so, it also persists records (sessions, leases and
+    /// other metadata), which must be consistent with the rows. An in-memory engine ignores the record methods.
     /// </summary>
     bool KeepsRecords => false;
 
@@ -149,7 +149,7 @@ public interface IEngine : IDisposable
     {
     }
 
-    /// <summary>Stages the end of a record; nothing happens when there is none.</summary>
+    /// <summary>Stages the deletion of a record, if it exists.</summary>
     void DeleteRecord(RecordTable table, ReadOnlySpan<byte> id)
     {
     }
@@ -163,23 +163,23 @@ public interface IEngine : IDisposable
 /// <summary>Kinds of records. The numbers are stored; a new one goes to the end.</summary>
 public enum RecordTable : byte
 {
-    /// <summary>One record: the running hash and the place in the log that go with the rows.</summary>
+    /// <summary>One record: the state hash and log position that correspond to the rows.</summary>
     State = 0,
 
     /// <summary>One record: the members as of the last entry applied.</summary>
     Members = 1,
 
-    /// <summary>One record: the alarms that stand.</summary>
+    /// <summary>One record: the active alarms.</summary>
     Alarms = 2,
 
     Sessions = 3,
 
-    /// <summary>Answers recorded in sessions.</summary>
+    /// <summary>The responses recorded in client sessions.</summary>
     Answers = 4,
 
     Leases = 5,
 
-    /// <summary>Which keys are on which lease.</summary>
+    /// <summary>The keys attached to each lease.</summary>
     LeasedKeys = 6,
 
     /// <summary>Authentication settings, roles, users and tokens.</summary>
@@ -188,7 +188,7 @@ public enum RecordTable : byte
     /// <summary>At most one record: the <see cref="Kv.Migration"/>.</summary>
     Migration = 8,
 
-    /// <summary>Each <see cref="Quota"/>, with its use.</summary>
+    /// <summary>Each <see cref="Quota"/>, with its current usage.</summary>
     Quotas = 9,
 }
 
@@ -196,7 +196,7 @@ public enum RecordTable : byte
 public delegate void RecordRead(ReadOnlySpan<byte> id, ReadOnlySpan<byte> content);
 
 /// <summary>
-/// A consistent read-only moment of an engine. Any thread, several at a time; disposing twice is harmless.
+/// A consistent read-only snapshot of an engine. Threads may use it concurrently, and disposing it twice is harmless.
 /// </summary>
 public interface IEngineView : IDisposable
 {
@@ -207,8 +207,8 @@ public interface IEngineView : IDisposable
     long CompactedRevision { get; }
 
     /// <summary>
-    /// The row of <paramref name="key"/> as of <paramref name="atRevision"/> (at most <see cref="Revision"/>, at least
-    /// the compacted one).
+    /// Gets the row of <paramref name="key"/> as of <paramref name="atRevision"/>, which must lie between
+    /// <see cref="CompactedRevision"/> and <see cref="Revision"/>, inclusive.
     /// </summary>
     /// <param name="row">Its spans stay valid while the view is open.</param>
     bool TryGet(ReadOnlySpan<byte> key, long atRevision, out Row row);
@@ -241,7 +241,7 @@ public interface IEngineView : IDisposable
         where TVisitor : IRowVisitor, allows ref struct;
 
     /// <summary>As <see cref="ScanHistory"/>, but gives up once it has examined too many rows.</summary>
-    /// <param name="steps">The number of rows that it may examine. It falls by those that were.</param>
+    /// <param name="steps">The number of rows that the scan may examine. It is reduced by the number examined.</param>
     /// <returns>False if it gave up.</returns>
     bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -251,7 +251,7 @@ public interface IEngineView : IDisposable
     }
 
     /// <summary>Visits the rows of <see cref="ScanHistory"/> by rising revision.</summary>
-    /// <param name="skipsMax">It stops after so many changes of keys outside the range.</param>
+    /// <param name="skipsMax">The scan stops after skipping this many changes of keys outside the range.</param>
     /// <returns>
     /// The last revision of which every row was visited. Null, with nothing visited, if the engine has no index of the
     /// changes from <paramref name="fromRevision"/> on.
@@ -268,8 +268,7 @@ public interface IRowVisitor
 }
 
 /// <summary>
-/// A version of the whole key space: the number of the command, and the number of the write inside it (etcd's main and
-/// sub).
+/// Identifies a write by the store's revision and the write's index within that revision (etcd's main and sub).
 /// </summary>
 public readonly record struct Revision(long Main, int Sub) : IComparable<Revision>
 {
@@ -280,10 +279,10 @@ public readonly record struct Revision(long Main, int Sub) : IComparable<Revisio
     }
 }
 
-/// <summary>What is known about one version of a key (etcd's KeyValue).</summary>
+/// <summary>The metadata of one version of a key (as in etcd's KeyValue).</summary>
 /// <param name="Mod">Revision of this version.</param>
-/// <param name="CreateRevision">Revision (main) of the first version since the key last did not exist.</param>
-/// <param name="Version">1 for the first version, one more for each.</param>
+/// <param name="CreateRevision">The main revision at which the key was last created.</param>
+/// <param name="Version">1 when the key is created, and incremented by each write.</param>
 /// <param name="Lease">0 for none.</param>
 /// <param name="IsTombstone">The key was deleted at <paramref name="Mod"/>; the value is empty.</param>
 public readonly record struct RowHeader(Revision Mod, long CreateRevision, long Version, long Lease, bool IsTombstone);

@@ -5,8 +5,8 @@ namespace Kvorum.Kv;
 /// evenly spaced keys as samples. A later count within that range visits only the keys outside its first and last
 /// sample, and corrects the rest by the creations and deletions between the two revisions.
 /// </summary>
-/// <remarks><see cref="Record"/> belongs to the engine's writer; any thread may count.</remarks>
-/// <param name="revision">No key was created or deleted after this one so far.</param>
+/// <remarks>Only the engine's writer may call <see cref="Record"/>. Any thread may count.</remarks>
+/// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
 public sealed class KeyCounter(long revision)
 {
     private const int StrideMin = 128;
@@ -16,7 +16,7 @@ public sealed class KeyCounter(long revision)
     private const int SampleOverheadBytes = 32;
     private const int LogBytes = 1 << 20;
 
-    /// <summary>The most recently sampled first.</summary>
+    /// <summary>The sampled ranges, most recently sampled first.</summary>
     private volatile Samples[] _ranges = [];
 
     private long _uses;
@@ -24,7 +24,7 @@ public sealed class KeyCounter(long revision)
     private volatile KeyLog? _log;
     private volatile bool _isLogWanted;
 
-    /// <summary>Notes that a key is created or deleted, before that revision is published.</summary>
+    /// <summary>Records the creation or deletion of a key. Call it before that revision is published.</summary>
     public void Record(ReadOnlySpan<byte> key, long revision, bool isCreated)
     {
         if (_log?.TryAppend(key, revision, isCreated) is not true && (_isLogWanted || _log is not null))
@@ -104,14 +104,14 @@ public sealed class KeyCounter(long revision)
 
     private void Use(Samples samples) => (_isLogWanted, samples.LastUse) = (true, Interlocked.Increment(ref _uses));
 
-    /// <summary>Of two concurrent calls one may be lost, which costs only another count.</summary>
+    /// <summary>Caches the samples. One of two concurrent updates may be lost, which only causes a recount.</summary>
     private void Keep(Samples samples)
     {
         Use(samples);
         var (others, bytes) = (Array.FindAll(_ranges, other => !other.IsOf(samples.Range)), samples.Bytes);
         if (others.Length >= SampledRangesMax || bytes + others.Sum(other => other.Bytes) > TotalBytesMax)
         {
-            // A quarter goes at once, so that few counts pay for the sorting.
+            // Evict down to three quarters of the limits, to amortize the cost of sorting.
             others =
             [
                 .. others.OrderByDescending(other => other.LastUse).Take(SampledRangesMax / 4 * 3)
@@ -144,7 +144,7 @@ public sealed class KeyCounter(long revision)
 
         public long Revision => revision;
 
-        /// <summary>Of all keys in the range.</summary>
+        /// <summary>The number of all keys in the range, sampled or not.</summary>
         public long Count { get; set; }
 
         public long LastUse { get; set; }

@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// <summary>Keys that changed after a revision, in a fixed buffer. One thread appends while others read.</summary>
 internal sealed class KeyLog(long after, int bytesMax)
 {
-    /// <summary>The revision, negated for a deletion, and the key's length.</summary>
+    /// <summary>The size of an entry's header: the revision (negated for a deletion) and the key's length.</summary>
     private const int HeaderBytes = sizeof(long) + sizeof(int);
 
     private readonly byte[] _bytes = LargeArray.Allocate(bytesMax);

@@ -5,8 +5,8 @@ namespace Kvorum.Kv;
 internal sealed partial class KeyTree
 {
     /// <summary>
-    /// Walks keys in order, on any thread, while the tree changes. It copies one leaf at a time and searches for the
-    /// next from the root, so a slow reader holds no tree nodes. Its view keeps the rows and separators.
+    /// Iterates over keys in order, on any thread, while the tree changes. It copies one leaf at a time and finds the
+    /// next from the root, so a slow reader pins no tree nodes. The reader's view keeps the rows and separators alive.
     /// </summary>
     public ref struct Cursor
     {
@@ -19,7 +19,7 @@ internal sealed partial class KeyTree
         /// <summary>The separator after the copied leaf; 0 after the last one.</summary>
         private ulong _next;
 
-        /// <summary>Stands before the first key at or after <paramref name="start"/>.</summary>
+        /// <summary>Positions the cursor before the first key at or after <paramref name="start"/>.</summary>
         /// <param name="readsAhead">Loads a leaf's rows together, so that their cache misses overlap.</param>
         public Cursor(KeyTree tree, ReadOnlySpan<byte> start, bool readsAhead = false)
         {
@@ -28,7 +28,7 @@ internal sealed partial class KeyTree
             CopyLeaf(start);
         }
 
-        /// <summary>The newest row of the key the cursor stands on.</summary>
+        /// <summary>The newest row of the current key.</summary>
         public readonly ulong Row => _rows[_place];
 
         public bool MoveNext()

@@ -2,17 +2,17 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>The writer's half: find a place, then change the tree there.</summary>
+/// <summary>The writer's operations: locating a key, and then changing the tree at that position.</summary>
 internal sealed partial class KeyTree
 {
     private const int LeafMergeBelow = LeafMax / 4;
     private const int InnerMergeBelow = InnerMax / 4;
 
-    // The path of the last Locate: node at each level, and the place taken in it; the leaf is at _depth.
+    // The path of the last Locate: the node and the index chosen at each level. The leaf is at _depth.
     private readonly ulong[] _pathNodes = new ulong[DepthMax];
     private readonly int[] _pathPlaces = new int[DepthMax];
 
-    // A node's contents while they are changed: one more than fits while a node splits.
+    // Scratch space for a node that is being rebuilt, with one extra slot for the overflow that causes a split.
     private readonly ulong[] _separators = new ulong[InnerMax + 1];
     private readonly ulong[] _items = new ulong[LeafMax + 1];
     private int _depth;
@@ -21,7 +21,7 @@ internal sealed partial class KeyTree
     /// <summary>The epoch that separators released from now on belong to; 0 until views may see the tree.</summary>
     public long Epoch { get; set; }
 
-    /// <summary>Finds a key and remembers its place for the calls below.</summary>
+    /// <summary>Finds a key, and remembers its position for a following replace, insert or remove.</summary>
     /// <returns>The newest row of the key, 0 when the tree does not hold it.</returns>
     public ulong Locate(ReadOnlySpan<byte> key)
     {
@@ -43,14 +43,14 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>The located key has another newest row.</summary>
+    /// <summary>Sets the newest row of the key that <see cref="Locate"/> found.</summary>
     public void ReplaceLocated(ulong row)
     {
         Invariant.Holds(_isLocated, "Only a key in the tree has its row replaced.");
         Volatile.Write(ref _arena.Node(_pathNodes[_depth])[RowsAt + _pathPlaces[_depth]], row);
     }
 
-    /// <summary>Adds a key at the place where <see cref="Locate"/> did not find it.</summary>
+    /// <summary>Inserts the key that <see cref="Locate"/> did not find, at the located position.</summary>
     public void InsertLocated(ulong row)
     {
         Invariant.Holds(!_isLocated, "Only a key not in the tree is inserted.");
@@ -67,7 +67,7 @@ internal sealed partial class KeyTree
         var head = HeadOf(_arena.Key(row), PrefixOf(header));
         if (place == count)
         {
-            // Readers know the count, so a leaf may grow at its end where it stands.
+            // Appending in place is safe, because readers never look beyond the count, which is written last.
             node[HeadsAt + count] = head;
             node[RowsAt + count] = row;
             Volatile.Write(ref node[0], header + 1);
@@ -109,7 +109,7 @@ internal sealed partial class KeyTree
         ReplaceNode(_depth, copyAddress);
     }
 
-    /// <summary>A separator key lies at another address now.</summary>
+    /// <summary>Updates the address of a separator key that was moved.</summary>
     public void MoveSeparator(ulong from, ulong to)
     {
         var key = _arena.Key(from);
@@ -129,7 +129,7 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>Copies the nodes that lie in released chunks elsewhere.</summary>
+    /// <summary>Moves all nodes out of released chunks.</summary>
     public void MoveNodes(Func<ulong, bool> isReleased) => MoveNodes(ref _root, isReleased);
 
     private void MoveNodes(ref ulong link, Func<ulong, bool> isReleased)
@@ -157,8 +157,8 @@ internal sealed partial class KeyTree
         node[(RowsAt + place)..(RowsAt + LeafMax)].CopyTo(_items.AsSpan(place + 1));
         _items[place] = row;
 
-        // Keys that come in order fill their leaves: an insert at the end starts a new leaf instead of halving this
-        // one.
+        // An insert at the end starts a new leaf instead of halving this one, so that sequential keys produce full
+        // leaves.
         var middle = place == LeafMax ? LeafMax : (LeafMax + 1) / 2;
         var separator = AddSeparator(_arena.Key(_items[middle - 1]), _arena.Key(_items[middle]));
         var left = BuildLeaf(_items.AsSpan(0, middle), LowFence(_depth), separator);
@@ -176,7 +176,7 @@ internal sealed partial class KeyTree
         return address;
     }
 
-    /// <summary>The separator before the node of the path at a level; 0 when nothing is before it.</summary>
+    /// <summary>The separator that is the lower bound of the path's node at this level; 0 if there is none.</summary>
     private ulong LowFence(int level)
     {
         for (var above = level - 1; above >= 0; above--)
@@ -190,7 +190,7 @@ internal sealed partial class KeyTree
         return 0;
     }
 
-    /// <summary>The separator behind the node of the path at a level; 0 when nothing is behind it.</summary>
+    /// <summary>The separator that is the upper bound of the path's node at this level; 0 if there is none.</summary>
     private ulong HighFence(int level)
     {
         for (var above = level - 1; above >= 0; above--)
@@ -240,7 +240,7 @@ internal sealed partial class KeyTree
         return address;
     }
 
-    /// <summary>One store puts a finished node in the place of the node of the path at a level.</summary>
+    /// <summary>Replaces the path's node at this level with a fully built node, in one atomic write.</summary>
     private void ReplaceNode(int level, ulong address)
     {
         if (level == 0)
@@ -256,7 +256,7 @@ internal sealed partial class KeyTree
         _pathNodes[level] = address;
     }
 
-    /// <summary>Puts two nodes in the place of one, splitting upwards as far as needed.</summary>
+    /// <summary>Replaces a node with two nodes, and splits its ancestors as needed.</summary>
     private void ReplaceByTwo(int level, ulong left, ulong separator, ulong right)
     {
         if (level == 0)
@@ -303,7 +303,9 @@ internal sealed partial class KeyTree
         ReplaceByTwo(level, left, separator, right);
     }
 
-    /// <summary>Takes an inner node's separators and children up, from a place on.</summary>
+    /// <summary>
+    /// Copies an inner node's separators and children into the scratch arrays, starting at the given index.
+    /// </summary>
     private int TakeInner(ReadOnlySpan<ulong> node, int at)
     {
         var count = CountOf(node[0]);
@@ -312,7 +314,7 @@ internal sealed partial class KeyTree
         return count;
     }
 
-    /// <summary>Joins the leaf of the path, whose rows were taken up, with a neighbour under the same parent.</summary>
+    /// <summary>Merges the path's leaf, whose rows are in the scratch array, with a sibling.</summary>
     private bool TryMergeLeaf(int count)
     {
         if (!TryChooseNeighbour(_depth, count, LeafMax, out var neighbour, out var isRight))
@@ -339,7 +341,7 @@ internal sealed partial class KeyTree
     private ulong SeparatorBetween(int level, bool isRight) =>
         _arena.Node(_pathNodes[level - 1])[SeparatorsAt + _pathPlaces[level - 1] + (isRight ? 1 : 0)];
 
-    /// <summary>A neighbour that leaves a quarter of the joined node free.</summary>
+    /// <summary>Chooses a sibling to merge with, such that the merged node is at most three quarters full.</summary>
     private bool TryChooseNeighbour(int level, int count, int countMax, out ulong neighbour, out bool isRight)
     {
         var parent = _arena.Node(_pathNodes[level - 1]);
@@ -360,7 +362,7 @@ internal sealed partial class KeyTree
         return neighbour != 0 && count + CountOf(_arena.Node(neighbour)[0]) <= countMax * 3 / 4;
     }
 
-    /// <summary>The fences of a path's node joined with its neighbour.</summary>
+    /// <summary>The bounding separators of the path's node after a merge with its sibling.</summary>
     private (ulong Low, ulong High) FencesWith(int level, bool isRight)
     {
         var place = _pathPlaces[level - 1];
@@ -372,8 +374,9 @@ internal sealed partial class KeyTree
         return (low, high);
     }
 
-    /// <summary>Puts one node in the place of a path's node and its neighbour, joining upwards as far as
-    /// useful.</summary>
+    /// <summary>
+    /// Replaces the path's node and its sibling with the merged node, and tries to merge underfull ancestors.
+    /// </summary>
     private void ReplaceByOne(int level, ulong joined, ulong neighbour, bool isRight)
     {
         _arena.Nodes.Retire(_pathNodes[level]);
@@ -403,7 +406,7 @@ internal sealed partial class KeyTree
             return false;
         }
 
-        // The separator comes down between the children of the two.
+        // The parent's separator moves down, between the children of the two merged nodes.
         var between = SeparatorBetween(level, isRight);
         var node = _arena.Node(neighbour);
         var others = CountOf(node[0]);

@@ -4,24 +4,25 @@ using System.Numerics;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A B+tree from key to the address of its newest row. Readers need neither lock nor retry: a node that can be reached
-/// never changes but for single aligned words (a child, a row, the count when a leaf grows at its end); everything else
-/// replaces the node by a changed copy with one store into its parent, and the old node stays as it is until no search
-/// is running that could have seen it.
+/// A B+tree that maps a key to the address of its newest row. Readers need neither locks nor retries, because a
+/// reachable node changes only by single aligned words: a child, a row, or the count after an append to a leaf. Any
+/// other change copies the node and links the copy into its parent with one write. The old node stays intact until all
+/// searches that could have seen it have finished.
 /// </summary>
 /// <remarks>
-/// A node holds, for each key, eight bytes of it as a number: those after the prefix that all keys between the
-/// node's two
-/// fences (the separators around it) must share. So the search in a node stays within the node until the last step, and
-/// needs no comparison of the prefix. Layout in words: header; leaf: heads, rows; inner: heads, separators, children.
-/// The separator at place i stands before child i; place 0 has none.
+/// All keys between a node's two fences (its bounding separators) share a prefix. For each key, the node stores a head:
+/// the eight bytes after that prefix, as an integer. A search therefore reads only the node until its last step, and
+/// skips the prefix. After a header word, a leaf has heads and rows, and an inner node has heads, separators and
+/// children. Separator i precedes child i; index 0 has no separator.
 /// </remarks>
 internal sealed partial class KeyTree
 {
     public const int LeafMax = (Arena.NodeWords - 1) / 2;
     public const int InnerMax = (Arena.NodeWords - 1) / 3;
 
-    /// <summary>Inner nodes hold at least two children where they are made, so this is out of reach.</summary>
+    /// <summary>
+    /// A depth that is never reached in practice, because inner nodes are created with at least two children.
+    /// </summary>
     public const int DepthMax = 24;
 
     private const int HeadsAt = 1;
@@ -94,8 +95,9 @@ internal sealed partial class KeyTree
 
     private static bool IsLeaf(ulong header) => header >> 32 != 0;
 
-    /// <summary>Eight bytes of a key after the prefix, as a number that orders like them; zeros behind a short
-    /// key.</summary>
+    /// <summary>
+    /// The eight bytes of a key after the prefix, padded with zeros, as an integer that sorts like them.
+    /// </summary>
     private static ulong HeadOf(ReadOnlySpan<byte> key, int prefixLength)
     {
         if (key.Length - prefixLength >= sizeof(ulong))
@@ -112,10 +114,10 @@ internal sealed partial class KeyTree
         return head;
     }
 
-    /// <summary>The number of heads below <paramref name="head"/>, so the first place that is not.</summary>
+    /// <summary>The number of heads below <paramref name="head"/>, which is the index of its lower bound.</summary>
     /// <remarks>
-    /// Looks at all of them: the loads do not wait for each other, where each step of a binary search would wait for
-    /// memory (by how much: DESIGN.md).
+    /// A linear scan is faster here because its loads are independent, whereas each step of a binary search would wait
+    /// for memory. See DESIGN.md.
     /// </remarks>
     private static int LowerBound(ReadOnlySpan<ulong> heads, ulong head)
     {
@@ -124,7 +126,7 @@ internal sealed partial class KeyTree
         var place = 0;
         for (; place <= heads.Length - Vector<ulong>.Count; place += Vector<ulong>.Count)
         {
-            // A lane of LessThan is all ones, minus one, where it holds.
+            // LessThan sets a matching lane to all ones (-1), so subtracting it counts the match.
             below -= Vector.LessThan(new Vector<ulong>(heads[place..]), sought);
         }
 
@@ -137,7 +139,7 @@ internal sealed partial class KeyTree
         return count;
     }
 
-    /// <summary>The first place in a leaf whose key is not below <paramref name="key"/>.</summary>
+    /// <summary>The first index in a leaf whose key is not below <paramref name="key"/>.</summary>
     private int FindInLeaf(Span<ulong> node, ulong header, ReadOnlySpan<byte> key, out bool isFound)
     {
         var head = HeadOf(key, PrefixOf(header));
@@ -149,7 +151,7 @@ internal sealed partial class KeyTree
             high++;
         }
 
-        // Usually one place; more when keys agree in the prefix and the eight bytes after it.
+        // Compare full keys among the equal heads. There is usually at most one.
         while (low < high)
         {
             var middle = low + ((high - low) >> 1);
@@ -174,7 +176,7 @@ internal sealed partial class KeyTree
         return low;
     }
 
-    /// <summary>The place of the child whose fences are around <paramref name="key"/>.</summary>
+    /// <summary>The index of the child whose key range contains <paramref name="key"/>.</summary>
     private int FindChild(Span<ulong> node, ulong header, ReadOnlySpan<byte> key)
     {
         var head = HeadOf(key, PrefixOf(header));

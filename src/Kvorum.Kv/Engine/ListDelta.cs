@@ -24,7 +24,7 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
     /// <summary>The bytes of the whole list after this delta.</summary>
     public int ListLength => Offset + Suffix.Length;
 
-    /// <summary>Fills in the header before a suffix.</summary>
+    /// <summary>Writes the header into a buffer that already holds the suffix.</summary>
     internal static ListDelta Complete(Span<byte> encoded, int offset, int itemCount)
     {
         BinaryPrimitives.WriteInt32LittleEndian(encoded, offset);
@@ -37,8 +37,9 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
 
     /// <summary>Whether to store the delta, as opposed to the whole list, which starts a new chain.</summary>
     /// <remarks>
-    /// The interval between whole lists grows with the list, so their cost per append is constant. It depends only on
-    /// replicated state, so replicas write equal snapshots. The key's hash staggers lists that grow in step.
+    /// The interval between full copies grows with the list, so their amortized cost per append is constant. It depends
+    /// only on replicated state, so replicas write equal snapshots. The key's hash staggers the full copies of lists
+    /// that grow at the same rate.
     /// </remarks>
     internal bool ContinuesChain(in Row previous, int listBytesPerDelta)
     {

@@ -3,20 +3,19 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The default engine: ordered, rows in large arenas instead of heap objects, views that cost nothing and never block a
-/// write. Durable through the Raft log and Raft snapshots only.
+/// The default, in-memory engine. It stores rows in large arenas instead of heap objects, and its views are cheap and
+/// never block a write. Durability comes only from the Raft log and snapshots.
 /// </summary>
 /// <remarks>
-/// Rows carry revisions, so a view needs no copy: it skips rows above its revision. What a view does need is that
-/// memory
-/// it may look at is not used again: it holds a <see cref="Moment"/> open, and released memory waits until all moments
-/// up to its release are over. Why so, and what was measured: src/Kvorum.Kv/DESIGN.md.
+/// Rows carry revisions, so a view needs no copy: it skips rows above its revision. To keep the memory that it reads
+/// from being reused, a view pins a <see cref="Moment"/>. Released memory is reused only when no state published before
+/// the release is still pinned. src/Kvorum.Kv/DESIGN.md has the rationale and measurements.
 /// </remarks>
 public sealed class MemoryEngine : IDeltaEngine
 {
     private const long EmptyRevision = 1;
 
-    /// <summary>Moments that were still held open when a newer one was published, oldest first.</summary>
+    /// <summary>The published states that views still pinned when a newer one was published, oldest first.</summary>
     private readonly Queue<Moment> _held = new();
 
     private RowStore _store = new();
@@ -125,10 +124,12 @@ public sealed class MemoryEngine : IDeltaEngine
         hasMore |= !hasMore && _store.MoveSlice(_newest.Epoch);
         if (_store.Rows.HasReleased && _held.Count == 0)
         {
-            // Nothing may be published for long: the same again, so that what was just released waits for nobody.
+            // The next publish may be far off, so republish the state in a new epoch to reclaim the released memory
+            // now.
             Enter(new Moment(
                 _store, _newest.Epoch + 1, _newest.Applied, _newest.Revision, _newest.Compacted, _newest.KeyCount));
-            hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal; // Moving may have paused for it.
+            // Moving rows may have been paused until that memory was reclaimed.
+            hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal;
         }
 
         return hasMore;
@@ -140,7 +141,7 @@ public sealed class MemoryEngine : IDeltaEngine
     {
         while (true)
         {
-            // A moment that ends between the two lines has a newer one to take instead.
+            // If the state is retired before TryEnter, a newer one has been published, so retry.
             var newest = Newest;
             if (newest.TryEnter())
             {
@@ -169,7 +170,7 @@ public sealed class MemoryEngine : IDeltaEngine
 
     public void LoadCompacted(long revision) => _stagedCompacted = revision;
 
-    /// <summary>Views may still be open; they keep what they need.</summary>
+    /// <summary>Releases the engine's rows. Views that are still open remain valid.</summary>
     public void Dispose() => Clear();
 
     private void CheckStaged(long main)

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>A view of a <see cref="MemoryEngine"/>: the published moment it holds open, and nothing else.</summary>
+/// <summary>A view of a <see cref="MemoryEngine"/>, which pins one published state and copies nothing.</summary>
 internal sealed class MemoryView(Moment moment) : IEngineView
 {
     private Moment? _moment = moment;
@@ -16,7 +16,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public bool MayHaveDeltas => Open.Store.HasHadDeltas;
 
-    /// <summary>The keys that its scans have examined without returning them. Exact if one thread scans.</summary>
+    /// <summary>
+    /// The number of keys that scans have examined without returning them. Exact if only one thread scans.
+    /// </summary>
     public long SkippedKeys { get; private set; }
 
     private Moment Open
@@ -134,7 +136,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.Leave();
 
-    /// <summary>Of the compacted revision, only the last change of each key is left.</summary>
+    /// <summary>
+    /// Whether a row survives compaction. At the compacted revision itself, only each key's last change does.
+    /// </summary>
     private static bool IsVisible(Moment open, ulong row)
     {
         var store = open.Store;
@@ -144,8 +148,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     }
 
     /// <summary>
-    /// The visible versions of a key, newest first. What the compacted revision has dropped is left out even where its
-    /// memory is still there: how far the background work has come must not show.
+    /// Collects the visible versions of a key, newest first. Compacted rows are omitted even if they are still in
+    /// memory, because results must not depend on the progress of background compaction.
     /// </summary>
     private static int Collect(Moment open, ulong newest, long fromRevision, long countMax, ref ulong[] versions)
     {

@@ -2,10 +2,12 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>What one publish made visible, and how many views hold it open.</summary>
+/// <summary>The state that one publish made visible, with a reference count of its open views.</summary>
 /// <param name="store">The rows; those above the revision are not visible.</param>
-/// <param name="epoch">Rises with every moment: memory released in an epoch waits for the moments up to it to be
-/// over.</param>
+/// <param name="epoch">
+/// Increases with each published state. Memory released in an epoch is reused only after all states up to that epoch
+/// are retired.
+/// </param>
 internal sealed class Moment(RowStore store, long epoch, LogIndex applied, long revision, long compacted, long keyCount)
 {
     private const int Over = int.MinValue;
@@ -24,7 +26,9 @@ internal sealed class Moment(RowStore store, long epoch, LogIndex applied, long 
 
     public long KeyCount { get; } = keyCount;
 
-    /// <summary>Counts one more view; false when the moment is over and a newer one is to be taken.</summary>
+    /// <summary>
+    /// Registers a view. Returns false if this state is retired, and the caller must use a newer one.
+    /// </summary>
     public bool TryEnter()
     {
         var seen = Volatile.Read(ref _openViews);
@@ -44,7 +48,9 @@ internal sealed class Moment(RowStore store, long epoch, LogIndex applied, long 
 
     public void Leave() => Interlocked.Decrement(ref _openViews);
 
-    /// <summary>Ends the moment if no view is open: from then on nobody can enter it. The writer calls it, once it
-    /// is not the newest.</summary>
+    /// <summary>
+    /// Retires the state if no view is open, after which <see cref="TryEnter"/> fails. The writer calls it once a newer
+    /// state is published.
+    /// </summary>
     public bool TryEnd() => Interlocked.CompareExchange(ref _openViews, Over, 0) == 0;
 }

@@ -15,12 +15,14 @@ internal sealed class NodePool
     private Stack<ulong> _retiredEarlier = new();
     private int _phase;
 
-    /// <summary>Nodes that are free or will be.</summary>
+    /// <summary>The number of nodes that are free or waiting to be freed.</summary>
     public int Count => _free.Count + _retired.Count + _retiredEarlier.Count;
 
     public int FreeCount => _free.Count;
 
-    /// <summary>Any thread. Nodes reached from the root stay unchanged until the result is disposed.</summary>
+    /// <summary>
+    /// Registers a search, on any thread. Nodes that it reaches are not reused until the result is disposed.
+    /// </summary>
     public Search BeginSearch()
     {
         while (true)
@@ -41,7 +43,7 @@ internal sealed class NodePool
 
     public void Retire(ulong node) => _retired.Push(node);
 
-    /// <summary>Never hands out these nodes again.</summary>
+    /// <summary>Removes the matching nodes from the pool, so that they are never reused.</summary>
     public void Forget(Func<ulong, bool> isGone)
     {
         foreach (var nodes in new[] { _free, _retired, _retiredEarlier })
@@ -52,7 +54,10 @@ internal sealed class NodePool
         }
     }
 
-    /// <summary>Called between changes of the tree, when no retired node is reachable from the root.</summary>
+    /// <summary>
+    /// Frees the retired nodes that no search can still see. Call it between changes of the tree, when no retired node
+    /// is reachable from the root.
+    /// </summary>
     public void Reclaim()
     {
         if (_retired.Count < NodesPerPhase || Volatile.Read(ref _searches[~_phase & 1]) > 0)

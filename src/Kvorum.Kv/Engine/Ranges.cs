@@ -1,9 +1,9 @@
 namespace Kvorum.Kv;
 
-/// <summary>etcd's way to write a range as a key and an end (etcd v3 API, RangeRequest).</summary>
+/// <summary>Interprets etcd's range notation of key and range_end (etcd v3 API, RangeRequest).</summary>
 internal static class Ranges
 {
-    /// <summary>The range of a key and an end that is not empty; a single zero byte means there is no end.</summary>
+    /// <summary>Converts a key and a non-empty range end to a range. A single zero byte means no upper bound.</summary>
     public static KeyRange Of(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd) =>
         IsOpen(rangeEnd)
             ? KeyRange.From(key)
@@ -23,7 +23,7 @@ internal static class Ranges
     }
 
     /// <summary>
-    /// The first key behind all keys that start with <paramref name="prefix"/>; a zero byte when none is.
+    /// The first key after all keys that start with <paramref name="prefix"/>, or a zero byte if there is no such key.
     /// </summary>
     public static byte[] EndOfPrefix(ReadOnlySpan<byte> prefix)
     {

@@ -6,7 +6,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// <summary>A search of the deleted ranges, or of the queue of changes, costs about this many steps.</summary>
     private const int StepsPerSearch = 16;
 
-    /// <summary>The rows that reads and compactions have examined. Tests read it; exact if one thread reads.</summary>
+    /// <summary>
+    /// The number of rows that reads and compactions have examined, for tests. Exact if only one thread reads.
+    /// </summary>
     public long Steps { get; set; }
 
     /// <summary>The newest version of a key at a main revision, dropped ones excluded; 0 for none.</summary>
@@ -14,8 +16,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
         newest == 0 || rows.Head(newest).Main <= revision ? newest : OldVersionAt(newest, revision);
 
     /// <summary>Visits the live rows of a range as of a published revision.</summary>
-    /// <param name="viewRevision">That of the view; null for the writer, for which staged rows count too.</param>
-    /// <returns>How many other keys it had to examine.</returns>
+    /// <param name="viewRevision">The view's revision; null for the writer, which also sees staged rows.</param>
+    /// <returns>The number of keys that were examined but skipped.</returns>
     public long Scan<TVisitor>(in KeyRange range, long revision, long? viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
@@ -80,7 +82,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
         return row;
     }
 
-    /// <summary>Moves past the cursor's key, which a scan does not return, and the deleted keys after it.</summary>
+    /// <summary>
+    /// Skips the cursor's key, which is not live at the revision, and any run of deleted keys that it starts.
+    /// </summary>
     /// <param name="steps">Grows by the number of keys that were examined.</param>
     /// <returns>False at the end of the tree.</returns>
     private bool Skip(ref KeyTree.Cursor cursor, scoped in KeyRange scan, long revision, long seen, ref long steps)

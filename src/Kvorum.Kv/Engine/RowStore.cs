@@ -2,28 +2,32 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>The rows of one life of the engine, from <see cref="IEngine.Clear"/> to the next: everything behind the
-/// port but publishing.</summary>
+/// <summary>
+/// Stores, indexes and compacts the memory engine's rows; the engine itself handles publishing. Each
+/// <see cref="IEngine.Clear"/> creates a new instance.
+/// </summary>
 internal sealed class RowStore
 {
-    /// <summary>The most queued rows a slice of compaction looks at.</summary>
+    /// <summary>The maximum number of queued rows that one compaction step examines.</summary>
     private const int CompactedPerSliceMax = 1024;
 
-    /// <summary>The most rows a slice moves out of a sparse chunk.</summary>
+    /// <summary>The maximum number of rows that one step moves out of sparse chunks.</summary>
     private const int MovedPerSliceMax = 512;
 
-    /// <summary>The most queued rows that a search for a compaction looks at.</summary>
+    /// <summary>The maximum number of queued rows that <see cref="FindCompaction"/> examines.</summary>
     private const int SearchedRowsMax = 262_144;
 
     private readonly DeletedRanges _deleted = new();
 
-    /// <summary>The queued rows before this position have nothing behind them any more, but stay there.</summary>
+    /// <summary>
+    /// Rows before this queue position have had their older versions dropped, although they may still be queued.
+    /// </summary>
     private long _trimmed;
 
     private (long Main, int Sub) _last;
     private bool _isLoading;
 
-    /// <summary>Of tombstones, and of rows that no newest value needs.</summary>
+    /// <summary>The bytes of tombstones, and of rows that no current value depends on.</summary>
     private long _obsoleteBytes;
 
     public RowStore()
@@ -44,7 +48,7 @@ internal sealed class RowStore
 
     public KeyCounter Counter { get; } = new(0);
 
-    /// <summary>Keys whose newest row, staged or not, is no tombstone.</summary>
+    /// <summary>The number of keys whose newest row, staged or published, is not a tombstone.</summary>
     public long LiveKeys { get; private set; }
 
     public bool HasHadDeltas { get; private set; }
@@ -83,7 +87,7 @@ internal sealed class RowStore
         Add(key, value, header, isDelta);
     }
 
-    /// <summary>After the last loaded row, before a view may see the store.</summary>
+    /// <summary>Completes a snapshot load. Call it after the last row, and before any view can see the store.</summary>
     public void EndLoading(long compacted)
     {
         if (_isLoading)
@@ -94,8 +98,8 @@ internal sealed class RowStore
     }
 
     /// <summary>
-    /// Drops some of the rows superseded at or before a revision, and of the tombstones before it: one at the revision
-    /// itself is still told to those who watch from there on (etcd #18089, #19179).
+    /// Drops a batch of the rows superseded at or before a revision, and of the tombstones before it. A tombstone at
+    /// the revision itself is kept for watches that start there (etcd #18089, #19179).
     /// </summary>
     /// <returns>Whether more of them are left.</returns>
     public bool CompactSlice(long revision, long epoch)
@@ -116,7 +120,7 @@ internal sealed class RowStore
             }
             else
             {
-                // What was written earlier in the same revision is in the queue itself, and goes with it.
+                // An older version from the same revision is still queued itself, so a later compaction drops it.
                 _trimmed = Math.Max(_trimmed, Changes.Start);
                 var row = Changes[_trimmed++];
                 var older = Rows.Head(row).Older;
@@ -130,7 +134,7 @@ internal sealed class RowStore
         return HasWork(revision);
     }
 
-    /// <summary>The revision after the last one whose history must go to free so many bytes; 0 for none.</summary>
+    /// <summary>The revision to compact to in order to free the given bytes; 0 if there is no history.</summary>
     public long FindCompaction(long bytes)
     {
         var (revision, end) = (0L, Math.Min(Changes.End, Changes.Start + SearchedRowsMax));
@@ -168,7 +172,9 @@ internal sealed class RowStore
         return true;
     }
 
-    /// <summary>Rows before the revision, or some at it behind which nothing was dropped yet.</summary>
+    /// <summary>
+    /// Whether the queue has rows before the revision, or rows at it whose older versions are not yet dropped.
+    /// </summary>
     private bool HasWork(long revision) =>
         MainAt(Changes.Start) < revision || MainAt(Math.Max(_trimmed, Changes.Start)) <= revision;
 
@@ -230,7 +236,7 @@ internal sealed class RowStore
         {
             HasHadDeltas = true;
 
-            // It needs the older rows. The row that ends the chain drops them all.
+            // A delta depends on the older rows. They become obsolete together, when a later row ends the chain.
             Invariant.Holds(wasLive, "A delta follows a value.");
         }
         else if (newest != 0 || header.IsTombstone)
@@ -243,7 +249,9 @@ internal sealed class RowStore
         return newest;
     }
 
-    /// <summary>The value that a row superseded, with its deltas, and the row itself if a tombstone.</summary>
+    /// <summary>
+    /// The size of the value and deltas that a row superseded, plus the row itself if it is a tombstone.
+    /// </summary>
     private long BytesObsoletedBy(ulong row)
     {
         long bytes = Rows.Head(row).Kind == RowKind.Tombstone ? Rows.BytesOf(row) : 0;
@@ -256,7 +264,7 @@ internal sealed class RowStore
         return bytes;
     }
 
-    /// <summary>Drops what a row superseded.</summary>
+    /// <summary>Drops all older versions of a row.</summary>
     private void DropOlder(ulong row, long epoch)
     {
         ref var head = ref Rows.Head(row);

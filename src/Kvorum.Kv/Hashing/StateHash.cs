@@ -4,12 +4,13 @@ using System.Numerics;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A chained 64-bit hash: finds replicas that diverged, and commands that differ under one sequence. Not against
-/// attackers. Equal on every machine and version, because it stands in snapshots (docs/formats.md, "State hash").
+/// A chained, non-cryptographic 64-bit hash. It detects diverged replicas, and different commands under one sequence
+/// number. It is stored in snapshots, so it must be equal on every machine and in every release (docs/formats.md,
+/// "State hash").
 /// </summary>
 /// <remarks>
-/// Each 16 bytes are folded by one 64 × 64 → 128 bit multiplication. Long inputs run in two chains, because one chain
-/// would wait for its own multiplication.
+/// Each 16 bytes are folded by one 64 × 64 → 128 bit multiplication. Long inputs use two independent chains, to hide
+/// the latency of the multiplication.
 /// </remarks>
 internal struct StateHash(ulong value)
 {
@@ -21,7 +22,7 @@ internal struct StateHash(ulong value)
 
     public readonly ulong Value => _value;
 
-    /// <summary>The hash of one piece of bytes after a number, for fingerprints.</summary>
+    /// <summary>Hashes a number followed by bytes, as for a command's fingerprint.</summary>
     public static ulong Of(ulong number, ReadOnlySpan<byte> bytes)
     {
         var hash = new StateHash(First);
@@ -34,7 +35,7 @@ internal struct StateHash(ulong value)
 
     public void Add(long left, long right) => Add((ulong)left, (ulong)right);
 
-    /// <summary>Adds bytes with their length, so that two neighbours cannot trade bytes unseen.</summary>
+    /// <summary>Adds bytes and their length, so that moving the boundary between two inputs changes the hash.</summary>
     public void Add(ReadOnlySpan<byte> bytes)
     {
         var chain = Mix(_value, (ulong)bytes.Length, Third);

@@ -1,12 +1,14 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The leases of the key space and the keys on each. When a lease ends is not decided here: there is no clock. The
-/// leader proposes it, and what it proposes names the renewal that it goes by.
+/// The leases and their attached keys. The table has no clock and never expires a lease by itself: the leader proposes
+/// each expiry, and names the renewal from which it measured the time.
 /// </summary>
 internal sealed class LeaseTable(int leasesMax, HolderTable holders)
 {
-    /// <summary>The memory of a lease: here, in the node's clocks, and in a snapshot that is being written.</summary>
+    /// <summary>
+    /// The estimated memory of one lease, in this table, the node's expiry tracking and a snapshot in progress.
+    /// </summary>
     public const int BytesPerLease = 640;
 
     private const int KeyOverheadBytes = 80;
@@ -14,15 +16,17 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     private readonly SortedDictionary<long, Lease> _leases = [];
     private long _bytes;
 
-    /// <summary>Approximate memory. Any thread.</summary>
+    /// <summary>The approximate memory of the leases and their keys. Thread-safe.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     public int Count => _leases.Count;
 
-    /// <summary>Hears of what changes; null when nobody keeps it.</summary>
+    /// <summary>
+    /// Tracks changes that must be written to the engine; null if the engine does not persist records.
+    /// </summary>
     public ChangedRecords? Changed { get; set; }
 
-    /// <summary>By rising id.</summary>
+    /// <summary>All leases, sorted by id.</summary>
     public IEnumerable<Lease> All => _leases.Values;
 
     public bool IsFull => Room <= 0;
@@ -30,7 +34,10 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     /// <summary>How many more leases fit.</summary>
     public int Room => leasesMax - _leases.Count;
 
-    /// <summary>Whether a user may take so many. The last ninth is the reserve of <see cref="FairShare"/>.</summary>
+    /// <summary>
+    /// Whether a user may create this many leases. The last ninth of the table is the reserve of
+    /// <see cref="FairShare"/>.
+    /// </summary>
     public bool Admits(int count, string user) =>
         FairShare.Admits(Count + count, leasesMax - (leasesMax / 9), HeldBy(user) + count - 1, isRoot: false);
 
@@ -52,7 +59,7 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
         return lease;
     }
 
-    /// <summary>Takes a lease out; its keys are the caller's affair.</summary>
+    /// <summary>Removes a lease. The caller must delete its keys.</summary>
     public void Remove(Lease lease)
     {
         _leases.Remove(lease.Id);
@@ -63,7 +70,7 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
         Changed?.LeasedKeys.AddRange(lease.Keys.Select(key => (lease.Id, key)));
     }
 
-    /// <summary>A lease has other times than before.</summary>
+    /// <summary>Marks a lease as changed after a renewal or checkpoint, so that it is persisted.</summary>
     public void Touch(Lease lease) => Changed?.Leases.Add(lease.Id);
 
     public void Attach(long id, ReadOnlySpan<byte> key)
@@ -99,24 +106,23 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     }
 }
 
-/// <summary>One lease.</summary>
 /// <param name="id">Never 0.</param>
-/// <param name="ttlSeconds">How long it lives after it was granted or renewed, at least.</param>
+/// <param name="ttlSeconds">The minimum lifetime after a grant or renewal.</param>
 /// <param name="renewedAt">Index of the log entry that granted or last renewed it.</param>
 internal sealed class Lease(long id, long ttlSeconds, ulong renewedAt, Holder owner)
 {
     public long Id { get; } = id;
 
-    /// <summary>Who granted it.</summary>
+    /// <summary>The user who granted the lease.</summary>
     public Holder Owner { get; } = owner;
 
     public long TtlSeconds { get; set; } = ttlSeconds;
 
     public ulong RenewedAt { get; set; } = renewedAt;
 
-    /// <summary>How long it lives after its last renewal or, later, checkpoint.</summary>
+    /// <summary>The remaining TTL as of the last renewal or checkpoint.</summary>
     public long SecondsLeft { get; set; } = ttlSeconds;
 
-    /// <summary>The keys that end with it, in the order of keys.</summary>
+    /// <summary>The attached keys, in key order. They are deleted when the lease ends.</summary>
     public SortedSet<byte[]> Keys { get; } = new(ByteArrayOrder.Instance);
 }

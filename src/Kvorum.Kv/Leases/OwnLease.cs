@@ -4,15 +4,15 @@ using System.Security.Cryptography;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Ids of the leases that puts with a time to live grant: 43 bits of the key's hash, then a serial number. The id
-/// alone tells that a lease exists only for its key, so snapshots need no flag for it.
+/// Generates the ids of per-key leases, which puts with a TTL create: 43 bits of the key's hash, then a serial number.
+/// The id itself shows that the lease belongs to that key, so snapshots need no flag for it.
 /// </summary>
 public static class OwnLease
 {
     private const int SerialBits = 20;
     private const ulong SerialMask = (1 << SerialBits) - 1;
 
-    /// <summary>The id that a key has for a serial number, of which the low 20 bits count.</summary>
+    /// <summary>Returns the lease id for a key and the low 20 bits of a serial number.</summary>
     public static long IdOf(ReadOnlySpan<byte> key, ulong serial)
     {
         Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
@@ -24,7 +24,10 @@ public static class OwnLease
 
     internal static bool IsOf(ReadOnlySpan<byte> key, long id) => id > uint.MaxValue && id == IdOf(key, (ulong)id);
 
-    /// <summary>The first unused id from a serial number on. A key has more ids than a store has leases.</summary>
+    /// <summary>
+    /// Returns the first unused id, starting at a serial number. One exists, because a key has more possible ids than a
+    /// store has leases.
+    /// </summary>
     internal static long FreeId(ReadOnlySpan<byte> key, ulong serial, LeaseTable leases)
     {
         var id = IdOf(key, serial);

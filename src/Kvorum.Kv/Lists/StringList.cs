@@ -5,13 +5,13 @@ using System.Text.Unicode;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Values that are lists of strings: a JSON array of strings in UTF-8 (RFC 8259), and nothing else. Written
-/// canonically: no white space, and only quotes, backslashes and control characters escaped. Read with any legal escape
-/// and white space. Half a surrogate pair is refused: it is no text.
+/// Encodes and parses list values, which are JSON arrays of strings in UTF-8 (RFC 8259). Output is canonical: it has no
+/// white space, and escapes only quotes, backslashes and control characters. Input may use any legal escape and white
+/// space, but an unpaired surrogate is rejected as invalid text.
 /// </summary>
 public static class StringList
 {
-    /// <summary>What ends a run of plain bytes inside a string.</summary>
+    /// <summary>The bytes that must be escaped inside a JSON string.</summary>
     private static readonly SearchValues<byte> Special = SearchValues.Create(
         [.. Enumerable.Range(0, 0x20).Select(control => (byte)control), (byte)'"', (byte)'\\']);
 
@@ -35,7 +35,7 @@ public static class StringList
     }
 
     /// <summary>Writes the canonical list.</summary>
-    /// <exception cref="ArgumentException">A string holds half a surrogate pair.</exception>
+    /// <exception cref="ArgumentException">A string contains an unpaired surrogate.</exception>
     public static byte[] Encode(IEnumerable<string> items)
     {
         var output = new ArrayBufferWriter<byte>();
@@ -88,7 +88,7 @@ public static class StringList
         return CommandStatus.Ok;
     }
 
-    /// <param name="itemsEnd">Where the next item would go: behind the last one, or behind the opening bracket.</param>
+    /// <param name="itemsEnd">The offset for the next item: after the last item, or after the opening bracket.</param>
     private static bool TryScan(ReadOnlySpan<byte> json, List<string>? items, out int count, out int itemsEnd)
     {
         count = 0;
@@ -147,7 +147,7 @@ public static class StringList
             if (json[position] == '"')
             {
                 position++;
-                items?.Add(text!.ToString()); // Both or neither are there.
+                items?.Add(text!.ToString()); // text is non-null whenever items is.
                 return true;
             }
 

@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A checksum of everything readable up to a revision (etcd v3 API, HashKVRequest): equal on all nodes, whatever one of
-/// them has thrown away already of what is compacted.
+/// Computes a checksum of all readable rows up to a revision (etcd v3 API, HashKVRequest). It is equal on all nodes,
+/// regardless of which compacted rows each has physically dropped.
 /// </summary>
-/// <param name="AtRevision">0 or less: the newest.</param>
+/// <param name="AtRevision">The last revision to hash; 0 or less for the newest.</param>
 public sealed record HashQuery(long AtRevision)
 {
     /// <summary>
@@ -13,10 +13,10 @@ public sealed record HashQuery(long AtRevision)
     /// </summary>
     public bool HashesDeltas { get; init; }
 
-    /// <summary>Runs on a view, on any thread; reads every row.</summary>
+    /// <summary>Computes the hash by reading every row of the view. Thread-safe.</summary>
     public HashResult Execute(IEngineView view) => Execute(view, CancellationToken.None);
 
-    /// <summary>The same, checking for cancellation at each row.</summary>
+    /// <summary>Computes the hash, and checks for cancellation at each row.</summary>
     public HashResult Execute(IEngineView view, CancellationToken cancel)
     {
         var revision = AtRevision <= 0 ? view.Revision : AtRevision;
@@ -32,7 +32,8 @@ public sealed record HashQuery(long AtRevision)
     }
 
     /// <summary>
-    /// Of each key: all rows above the compacted revision, and the newest at or below it unless that is a tombstone.
+    /// Hashes each key's rows above the compacted revision, and its newest row at or below it unless that is a
+    /// tombstone.
     /// </summary>
     private struct Visitor(long compacted, long revision, bool hashesDeltas, CancellationToken cancel) : IRowVisitor
     {
@@ -70,7 +71,7 @@ public sealed record HashQuery(long AtRevision)
             return true;
         }
 
-        /// <summary>Never 0: clients take that for "not told".</summary>
+        /// <summary>Returns the 32-bit hash. It is never 0, which clients would interpret as absent.</summary>
         public uint Finish()
         {
             TakeOlder();
@@ -102,11 +103,11 @@ public sealed record HashQuery(long AtRevision)
     }
 }
 
-/// <summary>What <see cref="HashQuery"/> found.</summary>
+/// <summary>The result of a <see cref="HashQuery"/>.</summary>
 /// <param name="Status">Ok, Compacted or FutureRevision.</param>
 /// <param name="Hash">Never 0 when it was computed.</param>
-/// <param name="Revision">The key space's.</param>
+/// <param name="Revision">The store's current revision.</param>
 /// <param name="CompactedRevision">The oldest revision readable; 0 when never compacted.</param>
-/// <param name="HashRevision">Up to which revision it goes.</param>
+/// <param name="HashRevision">The last revision that the hash covers.</param>
 public sealed record HashResult(
     CommandStatus Status, uint Hash, long Revision, long CompactedRevision, long HashRevision);

@@ -1,13 +1,13 @@
 namespace Kvorum.Kv;
 
-/// <summary>One change of a key, as a watcher is told.</summary>
-/// <param name="Row">The key as written; after a delete its key and the revision of the delete, nothing else.</param>
+/// <summary>A watch event: one change of a key.</summary>
+/// <param name="Row">The written row. For a delete, only the key and the mod revision are set.</param>
 public sealed record KeyEvent(KeyValue Row, bool IsDelete)
 {
     /// <summary>The revision at which it happened.</summary>
     public long Revision => Row.ModRevision;
 
-    /// <summary>What it weighs, about: its key, its value and what is around them.</summary>
+    /// <summary>The approximate memory of the event: its key, its value and a fixed overhead.</summary>
     public int Bytes => Row.Key.Length + Row.Value.Length + 128;
 
     /// <summary>A copy of a stored row.</summary>
@@ -21,10 +21,14 @@ public sealed record KeyEvent(KeyValue Row, bool IsDelete)
 /// <param name="FromRevision">The first revision wanted.</param>
 public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd, long FromRevision)
 {
-    /// <summary>The most bytes of events read at once, 16 MiB; one revision is never cut, however large.</summary>
+    /// <summary>
+    /// The default limit on the event bytes of one read: 16 MiB. A revision is never split, however large it is.
+    /// </summary>
     public const int BytesMax = 16 << 20;
 
-    /// <summary>So many changes of other keys are skipped before the range is first tried by key.</summary>
+    /// <summary>
+    /// The number of changes to other keys that the scan by revision skips before a scan by key is first tried.
+    /// </summary>
     private const int FirstSkipsMax = 1_024;
 
     /// <summary>Examining a row by key costs about as much as skipping this many changes.</summary>
@@ -37,10 +41,10 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     /// <summary>The most bytes of one revision's events; see <see cref="HistoryResult.IsNextTooLarge"/>.</summary>
     public long RevisionBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Runs on a view, on any thread.</summary>
+    /// <summary>Reads the events from a view. Thread-safe.</summary>
     /// <returns>
-    /// The events in the order in which they happened, and the revision up to which they are complete; null when a
-    /// part of what is wanted is compacted.
+    /// The events in revision order, and the revision up to which they are complete; null if the start revision is
+    /// compacted.
     /// </returns>
     public HistoryResult? Execute(IEngineView view, int bytesMax = BytesMax)
     {
@@ -51,11 +55,11 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
         if (FromRevision > view.Revision)
         {
-            return new HistoryResult([], view.Revision); // Rows need not be looked at to know that.
+            return new HistoryResult([], view.Revision); // A future revision has no events yet.
         }
 
-        // By revision it costs the changes of all keys, and by key the rows of the range. Which is less is unknown, so
-        // the two take turns with growing limits.
+        // A scan by revision examines the changes of all keys, and a scan by key examines all rows of the range. It is
+        // unknown which is cheaper, so the two alternate with growing limits.
         ReadOnlySpan<byte> afterKey = RangeEnd.IsEmpty ? [.. Key.Span, 0] : default;
         var range = RangeEnd.IsEmpty ? KeyRange.Between(Key.Span, afterKey) : Ranges.Of(Key.Span, RangeEnd.Span);
         var found = new HistoryResult([], Math.Max(FromRevision, 1) - 1);
@@ -77,7 +81,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
         }
     }
 
-    /// <returns>Null if it takes more steps.</returns>
+    /// <returns>Null if the scan needs more than the given number of steps.</returns>
     private HistoryResult? ContinueByKey(
         IEngineView view, in KeyRange range, HistoryResult found, int bytesMax, long steps)
     {
@@ -96,14 +100,14 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     }
 
     /// <summary>
-    /// Rows may come by key, and events leave by revision. When there are more than fit, the newest revisions are
-    /// thrown out, so that what is kept is complete from the start.
+    /// Collects rows, which may arrive in key order, as events in revision order. If they exceed the size limit, the
+    /// newest revisions are dropped, so that the result has no gaps.
     /// </summary>
     /// <param name="earlier">The events of the revisions before the scan's first.</param>
     private struct Visitor(HistoryQuery query, int bytesMax, IReadOnlyList<KeyEvent> earlier, bool isByRevision)
         : IRowVisitor
     {
-        /// <summary>Passing this many versions costs about as much as starting a scan at the next key.</summary>
+        /// <summary>Skipping this many versions costs about as much as starting a scan at the next key.</summary>
         private const int PassedVersionsMax = 64;
 
         private readonly List<(KeyEvent Event, int Sub)> _events = [.. earlier.Select(static (one, sub) => (one, sub))];
@@ -171,7 +175,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                     continue;
                 }
 
-                // The revision in which it becomes too much goes as a whole.
+                // Drop the entire revision that exceeds the limit, and all later ones.
                 _cutFrom = _events[i].Event.Revision;
                 var from = i;
                 while (from > 0 && _events[from - 1].Event.Revision == _cutFrom)
@@ -185,17 +189,19 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 break;
             }
 
-            // One revision may be larger than all that fits: it is not sorted again for each of its rows.
+            // A single revision may exceed the limit. Raise the threshold, to avoid sorting again for each of its rows.
             _bytes = bytes;
             _cutAbove = Math.Max(2L * bytesMax, 2 * bytes);
         }
     }
 }
 
-/// <summary>What <see cref="HistoryQuery"/> found.</summary>
+/// <summary>The result of a <see cref="HistoryQuery"/>.</summary>
 /// <param name="CompleteTo">No event up to this revision is missing.</param>
 public sealed record HistoryResult(IReadOnlyList<KeyEvent> Events, long CompleteTo)
 {
-    /// <summary>There are no events, as the next revision passes <see cref="HistoryQuery.RevisionBytesMax"/>.</summary>
+    /// <summary>
+    /// Whether the result is empty because the next revision exceeds <see cref="HistoryQuery.RevisionBytesMax"/>.
+    /// </summary>
     public bool IsNextTooLarge { get; init; }
 }

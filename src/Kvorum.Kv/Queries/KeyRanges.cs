@@ -9,7 +9,7 @@ internal sealed class KeyRanges
 
     private readonly SortedSet<Range> _ranges = new(Order);
 
-    /// <summary>In order. An end is excluded, or empty for none.</summary>
+    /// <summary>The ranges in key order. Each end is exclusive, or empty for no upper bound.</summary>
     public IEnumerable<(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)> All =>
         _ranges.Select(static range => (range.Start, range.End));
 
@@ -30,7 +30,7 @@ internal sealed class KeyRanges
     {
         if (range.EndsBefore(range.Start))
         {
-            return; // It is empty.
+            return; // The range is empty.
         }
 
         while (_ranges.TryGetValue(range, out var other))
@@ -44,7 +44,7 @@ internal sealed class KeyRanges
         _ranges.Add(range);
     }
 
-    /// <param name="End">Excluded; empty for none.</param>
+    /// <param name="End">Exclusive; empty for no upper bound.</param>
     private readonly record struct Range(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
     {
         public static Range Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd) =>

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>A key with its value and history numbers, copied out of the engine.</summary>
+/// <summary>A key with its value, revisions, version and lease, copied out of the engine.</summary>
 public sealed record KeyValue(byte[] Key, byte[] Value, long CreateRevision, long ModRevision, long Version, long Lease)
 {
     internal static KeyValue Of(in Row row, byte[] value)

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A state that compares and ranges look at: the newest one, in the log, or a moment of the engine. One code for both,
-/// so that a transaction is answered the same wherever it runs.
+/// The state that compares and range reads run against: either the newest state while an entry is applied, or an engine
+/// view. Both share one code path, so that a transaction gives the same result on either.
 /// </summary>
 internal abstract class KvState
 {
@@ -19,13 +19,13 @@ internal abstract class KvState
     public abstract void Scan<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
-    /// <summary>For reads at an old revision; open until <see cref="CloseHistory"/>.</summary>
+    /// <summary>Opens a view for reads at an old revision. It stays open until <see cref="CloseHistory"/>.</summary>
     public abstract IEngineView OpenHistory();
 
     public abstract void CloseHistory();
 }
 
-/// <summary>A moment of the engine; the view is its caller's.</summary>
+/// <summary>The state of an engine view, which the caller owns.</summary>
 internal sealed class ViewState(IEngineView view) : KvState
 {
     public override long Revision => view.Revision;

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>A range query inside a transaction, to bytes and back (docs/formats.md, "Commands").</summary>
+/// <summary>Encodes and decodes a range query inside a transaction (docs/formats.md, "Commands").</summary>
 internal static class RangeCodec
 {
     /// <summary>The kind byte of a range among a transaction's operations; no command has this number.</summary>
@@ -11,7 +11,7 @@ internal static class RangeCodec
     private const byte HasVisitMax = 4;
     private const byte FlagsMax = KeysOnly | CountOnly | HasVisitMax;
 
-    /// <summary>Bytes after the kind byte's partner, the flags byte.</summary>
+    /// <summary>The encoded size, without the kind byte and the flags byte.</summary>
     public static int Size(RangeQuery query) =>
         1 + 1 + 2 + 2 + ((IsBounded(query) ? 7 : 6) * 8) + query.Key.Length + query.RangeEnd.Length;
 

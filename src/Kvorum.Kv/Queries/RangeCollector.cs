@@ -1,11 +1,12 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Gathers the rows of a range: counts all, filters, sorts, and keeps no more than the answer may hold.
+/// Collects the rows of a range read: counts them, filters and sorts them, and keeps as many as fit the response.
 /// </summary>
 /// <remarks>
-/// A sorted answer needs all rows before it can be cut. To hold no more than about twice the answer, the rows gathered
-/// so far are sorted and cut whenever they pass that: what is cut then would be cut in the end too.
+/// A sorted read must see all rows before it can truncate the result. To bound memory, the collected rows are sorted
+/// and truncated whenever they reach about twice the response's size. A row dropped then would also be dropped at the
+/// end.
 /// </remarks>
 internal struct RangeCollector : IRowVisitor
 {
@@ -18,10 +19,14 @@ internal struct RangeCollector : IRowVisitor
     private long _count;
     private bool _hasMore;
 
-    /// <summary>Zero until a reservation is refused; then the rows that would be held, and none is.</summary>
+    /// <summary>
+    /// 0 until a memory reservation is refused. After that no rows are kept, and this counts those that would be.
+    /// </summary>
     private int _measuredRows;
 
-    /// <summary>The first row cut so far: what comes after it in order is cut too, however small it is.</summary>
+    /// <summary>
+    /// The first dropped row in sort order. Every row that sorts after it is dropped too, however small.
+    /// </summary>
     private KeyValue? _firstCut;
 
     public RangeCollector(RangeQuery query, ResponseBudget budget)
@@ -80,7 +85,7 @@ internal struct RangeCollector : IRowVisitor
 
         if (!_isSorted && _hasMore)
         {
-            return; // Only counted: the count is that of the whole range.
+            return; // The response is full, but the count must cover the entire range.
         }
 
         var rowBytes = _query.BytesOf(row);

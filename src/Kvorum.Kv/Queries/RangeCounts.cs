@@ -1,21 +1,25 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The counts of a transaction's ranges while it writes. The ranges' bounds cut the keys into disjoint parts, and each
-/// part is counted once, so all counts together take at most one pass over the store.
+/// Maintains the key counts of a transaction's ranges while it writes. The ranges' bounds split the key space into
+/// disjoint parts, each counted once, so all counts together take at most one pass over the store.
 /// </summary>
 internal sealed class RangeCounts
 {
-    /// <summary>A larger part is counted on a view, whose <see cref="KeyCounter"/> rarely has to visit it.</summary>
+    /// <summary>
+    /// A part with more keys than this is counted on a view, whose <see cref="KeyCounter"/> can usually avoid a scan.
+    /// </summary>
     private const int ScannedKeysMax = 512;
 
-    /// <summary>Sorted. A part ends where the next begins; the last has no end.</summary>
+    /// <summary>
+    /// The sorted start keys of the parts. A part ends where the next begins, and the last is unbounded.
+    /// </summary>
     private readonly byte[][] _starts;
 
-    /// <summary>Meaningless for a part that no range covers.</summary>
+    /// <summary>The number of keys in each part; meaningless for a part that no range covers.</summary>
     private readonly long[] _counts;
 
-    /// <param name="kv">The transaction has not written to it yet.</param>
+    /// <param name="kv">The state before the transaction's first write.</param>
     public RangeCounts(IEnumerable<RangeQuery> ranges, KvState kv)
     {
         var (covered, bounds) = (new KeyRanges(), new SortedSet<byte[]>(ByteArrayOrder.Instance));
@@ -36,7 +40,7 @@ internal sealed class RangeCounts
         }
     }
 
-    /// <summary>Notes a key that is created (1) or deleted (-1).</summary>
+    /// <summary>Records that a key was created (1) or deleted (-1).</summary>
     public void Change(ReadOnlySpan<byte> key, int growth)
     {
         if (PartOf(key) is >= 0 and var part)
@@ -45,7 +49,7 @@ internal sealed class RangeCounts
         }
     }
 
-    /// <param name="range">One of those that it was created with.</param>
+    /// <param name="range">One of the ranges that were passed to the constructor.</param>
     public long Of(RangeQuery range)
     {
         var end = range.RangeEnd.Span is [0] ? _counts.Length : PartOf(range.RangeEnd.Span);

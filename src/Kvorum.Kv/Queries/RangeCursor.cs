@@ -18,11 +18,13 @@ public struct RangeCursor(RangeQuery query, long revision)
 
     public bool IsDone { readonly get; private set; }
 
-    /// <summary>The limit has left out a row.</summary>
+    /// <summary>Whether rows were omitted because of the query's limit.</summary>
     public bool HasMore { readonly get; private set; }
 
     /// <summary>Visits further rows. The row at which the visitor stops is visited again by the next step.</summary>
-    /// <exception cref="NotSupportedException">Descending, on an engine that cannot scan backward.</exception>
+    /// <exception cref="NotSupportedException">
+    /// The order is descending, and the engine cannot scan backward.
+    /// </exception>
     public void Read<TVisitor>(IEngineView view, ref TVisitor visitor)
         where TVisitor : IRowVisitor
     {

@@ -18,16 +18,16 @@ public enum SortTarget : byte
 
 /// <summary>A read of a key or a range (etcd v3 API, RangeRequest).</summary>
 /// <param name="RangeEnd">
-/// Empty: the one key. A single zero byte: every key from <paramref name="Key"/> on. Else the excluded end.
+/// The exclusive end. Empty selects a single key, and one zero byte selects every key from <paramref name="Key"/> on.
 /// </param>
 public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd)
 {
-    /// <summary>The most rows one answer holds when the caller does not say.</summary>
+    /// <summary>The maximum number of rows in one response, and the default limit.</summary>
     public const long LimitMax = 1_000_000;
 
     /// <summary>
-    /// The most bytes of keys and values one answer holds, that of a whole transaction too: 64 MiB. Rows that do not
-    /// fit are left out and <see cref="RangeResult.HasMore"/> says so.
+    /// The maximum bytes of keys and values in one response, including a transaction's: 64 MiB. Rows that do not fit
+    /// are omitted, and <see cref="RangeResult.HasMore"/> is set.
     /// </summary>
     public const long AnswerBytesMax = 64 << 20;
 
@@ -35,12 +35,14 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public long AtRevision { get; init; }
 
     /// <summary>
-    /// The most rows to answer; 0, less, or above <see cref="LimitMax"/> means <see cref="LimitMax"/>.
+    /// The maximum number of rows to return. A value below 1 or above <see cref="LimitMax"/> means
+    /// <see cref="LimitMax"/>.
     /// </summary>
     public long Limit { get; init; } = LimitMax;
 
     /// <summary>
-    /// None means ascending, and costs nothing when the target is the key. Rows that compare equal stand in key order.
+    /// The sort direction. None means ascending, which needs no sorting if the target is the key. Ties are in key
+    /// order.
     /// </summary>
     public SortOrder SortOrder { get; init; }
 
@@ -49,24 +51,24 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     /// <summary>Leave the values empty.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Answer the count, no rows.</summary>
+    /// <summary>Whether to return only the count, without rows.</summary>
     public bool CountOnly { get; init; }
 
     /// <summary>
-    /// Look at no more rows than this, the first in key order: what is answered costs no more than that, and the count
-    /// ends there.
+    /// The maximum number of rows to examine, in key order. It bounds the cost of the read, and also caps the count.
     /// </summary>
     public long VisitMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// The caller ignores <see cref="RangeResult.Count"/>, so a read in key order, ascending or descending, ends when
-    /// the response is full. No effect in the log.
+    /// Whether the caller ignores <see cref="RangeResult.Count"/>, so that a read in ascending or descending key order
+    /// can stop when the response is full. It is not encoded in log entries.
     /// </summary>
     public bool SkipsCount { get; init; }
 
     /// <summary>
-    /// Asked before each row is copied, with the rows and their bytes that the read would then hold. After a refusal
-    /// nothing is copied, further calls tell how much is needed, and the result is to be ignored. No effect in the log.
+    /// Reserves memory before each row is copied, given the total rows and bytes that the read would then hold. Once it
+    /// returns false, no more rows are copied, further calls report the amount needed, and the result must be ignored.
+    /// It is not encoded in log entries.
     /// </summary>
     public Func<int, long, bool>? TryReserve { get; init; }
 
@@ -107,10 +109,12 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, ReadOnlySpan<byte> candidate) =>
         Ranges.Contains(key, rangeEnd, candidate);
 
-    /// <summary>Runs on a view, on any thread.</summary>
+    /// <summary>Executes the query on a view. Thread-safe.</summary>
     public RangeResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 
-    /// <summary>The same with a limit on the memory of the rows, which acts as <see cref="AnswerBytesMax"/>.</summary>
+    /// <summary>
+    /// Executes the query on a view, and omits the rows beyond a memory limit, as for <see cref="AnswerBytesMax"/>.
+    /// </summary>
     public RangeResult Execute(IEngineView view, long memoryBytesMax)
     {
         var budget = ResponseBudget.Of(memoryBytesMax);
@@ -180,7 +184,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         return collector.ToResult(view.Revision, view.CompactedRevision, ref budget);
     }
 
-    /// <summary>Runs on the newest state, inside a transaction: what the operations before it wrote is seen.</summary>
+    /// <summary>Executes the query inside a transaction, where it sees the writes of earlier operations.</summary>
     internal RangeResult Execute(KvState kv)
     {
         var collector = new RangeCollector(this, kv.Budget);
@@ -225,15 +229,15 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     }
 }
 
-/// <summary>What a query found.</summary>
+/// <summary>The result of a range query.</summary>
 /// <param name="Status">Ok, Compacted or FutureRevision.</param>
 /// <param name="Revision">The key space's revision at the view.</param>
 /// <param name="CompactedRevision">The oldest revision readable; 0 when never compacted.</param>
 /// <param name="Rows">The rows, at most the limit.</param>
 /// <param name="Count">
-/// All rows in the range, also those past the limit (after the min/max filters are not considered, as in etcd).
+/// The number of keys in the range. As in etcd, it ignores the limit and the revision filters.
 /// </param>
-/// <param name="HasMore">The limit cut the answer.</param>
+/// <param name="HasMore">Whether rows were omitted because of a limit.</param>
 public sealed record RangeResult(
     CommandStatus Status,
     long Revision,

@@ -1,6 +1,8 @@
 namespace Kvorum.Kv;
 
-/// <summary>What the rest of one response may hold: bytes of keys and values, and memory with all overhead.</summary>
+/// <summary>
+/// Tracks the remaining capacity of one response, both in bytes of keys and values and in memory with overhead.
+/// </summary>
 internal struct ResponseBudget(long bytes, long memoryBytes)
 {
     /// <summary>The memory that a copied row takes beside its key and value.</summary>
@@ -8,12 +10,12 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
 
     private long _bytesLeft = bytes;
 
-    /// <summary>The same on every node, whatever its memory.</summary>
+    /// <summary>A budget without a memory limit, which is therefore equal on every node.</summary>
     public static ResponseBudget Fixed => Of(long.MaxValue);
 
     public long MemoryBytesUsed { get; private set; }
 
-    /// <summary>A row that was asked for has been left out.</summary>
+    /// <summary>Whether a requested row was omitted because it did not fit.</summary>
     public bool IsExceeded { get; set; }
 
     public static ResponseBudget Of(long memoryBytes) => new(RangeQuery.AnswerBytesMax, memoryBytes);
@@ -26,8 +28,8 @@ internal struct ResponseBudget(long bytes, long memoryBytes)
         MemoryBytesUsed += rowBytes + (rows * RowOverheadBytes);
     }
 
-    /// <summary>Null when the row does not fit.</summary>
-    /// <param name="isOfRange">The previous value of a single key counts against memory only.</param>
+    /// <summary>Copies a row and charges it to the budget. Returns null if it does not fit.</summary>
+    /// <param name="isOfRange">False for the previous value of a single key, which counts only against memory.</param>
     public KeyValue? TryCopy(in Row row, bool isOfRange)
     {
         var rowBytes = row.Key.Length + row.ValueLength;

@@ -1,13 +1,14 @@
 namespace Kvorum.Kv;
 
-/// <summary>Who may still take from a shared resource that has reached its limit.</summary>
+/// <summary>Decides which callers may still use a shared resource that has reached its limit.</summary>
 public static class FairShare
 {
     /// <summary>
-    /// Up to the limit, everyone. A sixteenth more is open to a user who holds less than what is left of that reserve,
-    /// so whoever holds most is refused first. A further sixteenth is root's.
+    /// Whether a caller is admitted. Up to the limit, every caller is. Beyond it lies a reserve of one sixteenth, open
+    /// to users who hold less than the reserve has left, so the largest holder is refused first. Root may use a further
+    /// sixteenth.
     /// </summary>
-    /// <param name="held">What the caller holds; null without a user.</param>
+    /// <param name="held">The amount that the caller holds; null for an anonymous caller.</param>
     public static bool Admits(long used, long limit, long? held, bool isRoot) =>
         used <= limit || (isRoot ? used - limit <= limit / 8 : held < (limit / 16) - (used - limit));
 }

@@ -5,7 +5,9 @@ public sealed class Holder
 {
     internal Holder(string name) => Name = name;
 
-    /// <summary>Empty for what was created without authentication, or before cluster version 6.</summary>
+    /// <summary>
+    /// The user's name; empty for leases and sessions created without authentication or before cluster version 6.
+    /// </summary>
     public string Name { get; }
 
     public int Leases { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
@@ -18,31 +20,33 @@ public sealed class Holder
     /// <summary>Approximate memory of the sessions and their results.</summary>
     public long SessionBytes { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>Null for what belongs to nobody. On the applying thread.</summary>
+    /// <summary>The ids of the user's leases; null for the anonymous holder. On the applying thread.</summary>
     internal SortedSet<long>? LeaseIds => Name.Length == 0 ? null : field ??= [];
 
-    /// <summary>The ends of its list of sessions, as slots of the session table.</summary>
+    /// <summary>The session table's slot of this user's least recently used session; -1 for none.</summary>
     internal int OldestSession { get; set; } = -1;
 
     internal int NewestSession { get; set; } = -1;
 }
 
-/// <summary>The holders by name. One that holds nothing is dropped when the next one is added.</summary>
+/// <summary>The holders by name. Those without leases or sessions are dropped whenever a holder is added.</summary>
 internal sealed class HolderTable
 {
     private volatile Holder[] _holders = [];
 
-    /// <summary>In ordinal order. Any thread.</summary>
+    /// <summary>All holders, in ordinal order of their names. Thread-safe.</summary>
     public Holder[] All => _holders;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Finds a holder by name. Thread-safe.</summary>
     public Holder? Find(string name)
     {
         var holders = _holders;
         return holders.AsSpan().BinarySearch(new ByName(name)) is >= 0 and var index ? holders[index] : null;
     }
 
-    /// <summary>The caller gives it a lease or a session before it asks for another holder.</summary>
+    /// <summary>
+    /// Finds or adds a holder. Give it a lease or session before the next call, or it may be dropped.
+    /// </summary>
     public Holder Get(string name)
     {
         if (Find(name) is not { } holder)

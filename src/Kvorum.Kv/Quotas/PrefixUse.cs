@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>A prefix's quota and its use as of the last entry applied. Any thread may read it.</summary>
+/// <summary>A prefix's quota and its usage as of the last applied entry. Any thread may read it.</summary>
 public sealed class PrefixUse
 {
     // Copied from the quota, which saves each write a cache miss.
@@ -26,10 +26,10 @@ public sealed class PrefixUse
 
     internal ReadOnlySpan<byte> Prefix => _prefix.Span;
 
-    /// <summary>The quota of the longest prefix of this prefix.</summary>
+    /// <summary>The closest enclosing prefix that has a quota, or null.</summary>
     internal PrefixUse? Parent { get; set; }
 
-    /// <summary>The use has changed since the engine last stored it.</summary>
+    /// <summary>Whether the usage has changed since the engine last stored it.</summary>
     internal bool IsDirty { get; set; }
 
     internal void Add(Growth growth)
@@ -51,10 +51,12 @@ public sealed class PrefixUse
     private bool ExceedsBytes(Growth growth) => growth.Bytes > 0 && Bytes + growth.Bytes > _bytesMax;
 }
 
-/// <summary>What a change adds to the use of a prefix; negative if it frees something.</summary>
+/// <summary>The change in a prefix's usage; negative if bytes or keys are freed.</summary>
 internal readonly record struct Growth(long Bytes, long Keys)
 {
-    /// <param name="before">The length of the key's value; null if the key does not exist. Likewise after.</param>
+    /// <summary>
+    /// Computes the growth from a value's old and new length, where null means that the key does not exist.
+    /// </summary>
     public static Growth Of(int keyLength, int? before, int? after) => new(
         (keyLength + after ?? 0) - (keyLength + before ?? 0), (after is null ? 0 : 1) - (before is null ? 0 : 1));
 

@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>Limits on a prefix or a user. A null limit is no limit, and 0 allows nothing.</summary>
 public abstract record Quota
 {
-    /// <summary>The most quotas of both kinds together.</summary>
+    /// <summary>The maximum number of prefix and user quotas together.</summary>
     public const int CountMax = 10_000;
 
     private protected Quota()
@@ -13,7 +13,7 @@ public abstract record Quota
     /// <summary>Whether any limit is set. Setting a quota without one removes it.</summary>
     public bool HasLimit => Array.Exists(Limits, static limit => limit is not null);
 
-    /// <summary>The kind and the subject. Quotas are sorted by it.</summary>
+    /// <summary>A tag for the quota's kind, followed by its prefix or user name. Quotas are sorted by it.</summary>
     internal abstract byte[] Id { get; }
 
     private protected abstract long?[] Limits { get; }
@@ -69,8 +69,8 @@ public abstract record Quota
 }
 
 /// <summary>
-/// Limits the current keys that start with a prefix, whoever writes them. History does not count. Every quota that
-/// matches a key applies, and a write is refused only if it grows a measure that then exceeds its limit.
+/// Limits the live keys under a prefix, for all writers. History does not count. Every quota that matches a key
+/// applies, and a write is refused only if it increases the bytes or keys and leaves them above their limit.
 /// </summary>
 /// <param name="Prefix">At most <see cref="PrefixBytesMax"/> bytes; empty for all keys.</param>
 public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
@@ -79,7 +79,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 
     internal const byte Tag = 1;
 
-    /// <summary>The sum of the lengths of the keys and their values.</summary>
+    /// <summary>The limit on the total length of the keys and their values.</summary>
     public long? BytesMax { get; init; }
 
     public long? KeysMax { get; init; }
@@ -99,28 +99,32 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
         : base.Check();
 }
 
-/// <summary>Limits a user without the root role, while authentication is on. It outlasts the user.</summary>
+/// <summary>
+/// Limits a user without the root role, while authentication is on. Deleting the user keeps the quota.
+/// </summary>
 /// <param name="User">Empty for the default, which supplies the limits that a user's own quota leaves out.</param>
 public sealed record UserQuota(string User) : Quota
 {
     /// <summary>The <see cref="WorkMax"/> of a user for whom none is set, at cluster version 6.</summary>
     public const long WorkDefault = 100_000;
 
-    /// <summary>At later versions the default grows with a transaction's largest range, from this minimum.</summary>
+    /// <summary>
+    /// The minimum default work limit after cluster version 6. The default grows with a transaction's largest range.
+    /// </summary>
     internal const long WorkDefaultMin = 5_000_000;
 
     internal const byte Tag = 2;
 
-    /// <summary>Leases in the cluster, including those of keys with a time to live.</summary>
+    /// <summary>The limit on the user's leases in the cluster, including those of keys with a TTL.</summary>
     public long? LeasesMax { get; init; }
 
-    /// <summary>Watchers on each node.</summary>
+    /// <summary>The limit on the user's watchers, per node.</summary>
     public long? WatchersMax { get; init; }
 
-    /// <summary>Requests per second on each node.</summary>
+    /// <summary>The limit on the user's requests per second, per node.</summary>
     public long? RequestsPerSecondMax { get; init; }
 
-    /// <summary>The work of one transaction that writes: roughly, the keys and kibibytes that it examines.</summary>
+    /// <summary>The limit on the work of one writing transaction: roughly, the keys and KiB that it examines.</summary>
     public long? WorkMax { get; init; }
 
     internal override byte[] Id => [Tag, .. System.Text.Encoding.UTF8.GetBytes(User)];

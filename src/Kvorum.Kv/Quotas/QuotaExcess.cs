@@ -15,7 +15,9 @@ public enum QuotaResource
 
 /// <summary>The quota that refused a request.</summary>
 /// <param name="Subject">The user, or the prefix with unprintable bytes as <c>\xNN</c>.</param>
-/// <param name="Use">Without the request. For work, the request's own, counted until it passed the limit.</param>
+/// <param name="Use">
+/// The usage before the request. For work, it is the request's own, counted until it exceeded the limit.
+/// </param>
 public sealed record QuotaExcess(QuotaResource Resource, string Subject, long Use, long Limit)
 {
     /// <summary>Names the quota, its use and its limit.</summary>

@@ -2,23 +2,27 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>All quotas. Setting one makes a new instance; only the use of prefixes changes in place.</summary>
+/// <summary>All quotas. Setting one creates a new instance; only the usage of prefixes changes in place.</summary>
 public sealed class QuotaState
 {
     private readonly PrefixUse[] _prefixes;
     private readonly UserQuota[] _users;
     private readonly UserQuota _default;
 
-    /// <summary>What all prefixes start with.</summary>
+    /// <summary>The leading bytes that all prefixes share.</summary>
     private readonly byte[] _common = [];
 
-    /// <summary>Each prefix's next 16 bytes, side by side, so that a search has few cache misses.</summary>
+    /// <summary>
+    /// Each prefix's 16 bytes after the shared ones, stored contiguously so that a search has few cache misses.
+    /// </summary>
     private readonly UInt128[] _heads;
 
-    /// <summary>For lookups only; with the default filled in.</summary>
+    /// <summary>The effective limits per user, with defaults filled in. It is never enumerated.</summary>
     private readonly Dictionary<string, UserQuota> _limits;
 
-    /// <summary>For lookups only; the work quotas that were set, with the default's under the empty name.</summary>
+    /// <summary>
+    /// The explicit work quotas per user, with the default under the empty name. It is never enumerated.
+    /// </summary>
     private readonly Dictionary<string, long?> _work;
 
     /// <param name="prefixes">Sorted by prefix.</param>
@@ -52,10 +56,12 @@ public sealed class QuotaState
 
     public static QuotaState Empty { get; } = new([], []);
 
-    /// <summary>Sorted by prefix.</summary>
+    /// <summary>The prefix quotas and their usage, sorted by prefix.</summary>
     public IReadOnlyList<PrefixUse> Prefixes => _prefixes;
 
-    /// <summary>As they were set, sorted by the UTF-8 bytes of the names. The default comes first.</summary>
+    /// <summary>
+    /// The user quotas as they were set, sorted by the UTF-8 bytes of the names. The default comes first.
+    /// </summary>
     public IReadOnlyList<UserQuota> Users => _users;
 
     /// <summary>The quotas of all prefixes, then those of all users.</summary>
@@ -68,14 +74,16 @@ public sealed class QuotaState
     /// <summary>The limits in force for a user without the root role: its own, or else the default's.</summary>
     public UserQuota LimitsOf(string user) => _limits.GetValueOrDefault(user, _default);
 
-    /// <summary>The work that a transaction of a user without the root role may always cause.</summary>
+    /// <summary>
+    /// The amount of work that is always allowed for one transaction of a user without the root role.
+    /// </summary>
     public long WorkMaxOf(string user, int clusterVersion) => FindWorkQuota(user)
         ?? (clusterVersion >= ClusterVersion.ActualWork ? UserQuota.WorkDefaultMin : UserQuota.WorkDefault);
 
-    /// <returns>Null if neither the user nor the default has one.</returns>
+    /// <returns>Null if neither the user's quota nor the default quota limits work.</returns>
     internal long? FindWorkQuota(string user) => _work.GetValueOrDefault(user) ?? _work.GetValueOrDefault("");
 
-    /// <summary>Whether every quota has room for a new key with a value of this length. Any thread.</summary>
+    /// <summary>Whether every matching quota allows a new key with a value of this length. Thread-safe.</summary>
     public bool HasRoomFor(ReadOnlySpan<byte> key, int valueLength)
     {
         var use = Find(key);
@@ -87,7 +95,7 @@ public sealed class QuotaState
         return use is null;
     }
 
-    /// <summary>Stored quotas, with a use of zero.</summary>
+    /// <summary>Creates a state from stored quotas, with zero usage.</summary>
     /// <returns>Null if there are too many, one has no limit, or they are not in the order of <see cref="All"/>.
     /// </returns>
     public static QuotaState? Create(IReadOnlyList<Quota> quotas) =>
@@ -97,7 +105,9 @@ public sealed class QuotaState
                 [.. quotas.OfType<UserQuota>()])
             : null;
 
-    /// <summary>The quota of the longest prefix of a key; the others follow as its parents.</summary>
+    /// <summary>
+    /// Finds the quota with the longest prefix of a key. Its parent chain holds the other matching quotas.
+    /// </summary>
     internal PrefixUse? Find(ReadOnlySpan<byte> key) =>
         _prefixes.Length > 0 && CountUpTo(key) is > 0 and var count ? Enclosing(_prefixes[count - 1], key) : null;
 
@@ -122,7 +132,10 @@ public sealed class QuotaState
             .OrderBy(static other => other.Id, ByteArrayOrder.Instance),
     ]);
 
-    /// <summary>Every prefix of a key is also a prefix of whatever sorts between the two.</summary>
+    /// <summary>
+    /// Walks up from the last quota that does not sort after the key, to the first that matches it. This works because
+    /// a prefix of a key is also a prefix of every string that sorts between the two.
+    /// </summary>
     private static PrefixUse? Enclosing(PrefixUse? use, ReadOnlySpan<byte> key)
     {
         while (use is not null && !key.StartsWith(use.Prefix))

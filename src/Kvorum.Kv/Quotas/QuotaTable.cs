@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>Publishes the <see cref="QuotaState"/>, counts the use of prefixes, and keeps both in the engine.</summary>
+/// <summary>
+/// Publishes the <see cref="QuotaState"/>, tracks the usage of prefixes, and persists both in the engine.
+/// </summary>
 internal sealed class QuotaTable(IEngine engine)
 {
     private const int UseBytes = 8 + 8;
@@ -10,10 +12,10 @@ internal sealed class QuotaTable(IEngine engine)
     private readonly List<PrefixUse> _dirty = [];
     private volatile QuotaState _state = QuotaState.Empty;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>The current quotas. Thread-safe.</summary>
     public QuotaState State => _state;
 
-    /// <summary>Reads what an engine has kept.</summary>
+    /// <summary>Loads the quotas and usage that the engine has persisted.</summary>
     /// <exception cref="EngineCorruptException">A record is malformed.</exception>
     public void Load()
     {
@@ -34,7 +36,7 @@ internal sealed class QuotaTable(IEngine engine)
         static Quota Damaged() => throw new EngineCorruptException("A quota in the engine is malformed.");
     }
 
-    /// <summary>Takes the quotas of a snapshot, after the engine was emptied.</summary>
+    /// <summary>Installs the quotas of a snapshot, after the engine was cleared.</summary>
     public void Restore(QuotaState state)
     {
         _dirty.Clear();
@@ -47,7 +49,7 @@ internal sealed class QuotaTable(IEngine engine)
         _state = state;
     }
 
-    /// <summary>A new prefix costs one scan of its keys.</summary>
+    /// <summary>Sets or removes a quota. For a new prefix, it scans the keys once to measure their usage.</summary>
     public void Set(Quota quota)
     {
         StageUse();
@@ -81,7 +83,9 @@ internal sealed class QuotaTable(IEngine engine)
         }
     }
 
-    /// <summary>Before each publish, so that the stored use is that of the stored rows.</summary>
+    /// <summary>
+    /// Stages the changed usage. Call it before each publish, so that the stored usage matches the stored rows.
+    /// </summary>
     public void StageUse()
     {
         foreach (var use in _dirty)

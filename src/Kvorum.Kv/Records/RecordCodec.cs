@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>What stands in the records of sessions, leases and alarms (docs/formats.md, "Engine on RocksDB").</summary>
+/// <summary>
+/// Encodes and decodes the engine's records of sessions, leases and alarms (docs/formats.md, "Engine on RocksDB").
+/// </summary>
 internal static class RecordCodec
 {
     private const int AnswerBytes = 8 + 8 + 8 + 1 + 1;
@@ -63,7 +65,7 @@ internal static class RecordCodec
         lease.SecondsLeft = BinaryPrimitives.ReadInt64LittleEndian(content[16..]);
     }
 
-    /// <summary>The rest of a lease's or session's record.</summary>
+    /// <summary>Reads the owner's name, which ends the record of a lease or session.</summary>
     public static string ReadOwner(ReadOnlySpan<byte> name)
     {
         RecordKeeper.Check(

@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Keeps sessions, leases, alarms and the running hash in an engine that still has its rows after a restart, so that
-/// all of it comes back as of one moment.
+/// Stores sessions, leases, alarms and the state hash in a persistent engine, so that they are consistent with the rows
+/// after a restart.
 /// </summary>
 internal sealed class RecordKeeper
 {
@@ -31,15 +31,15 @@ internal sealed class RecordKeeper
     /// <summary>The last entry whose effects are staged.</summary>
     public EntryId Last { get; private set; }
 
-    /// <summary>The members as of that entry, as the log has them; empty when no entry named any.</summary>
+    /// <summary>The encoded membership as of <see cref="Last"/>; empty if no entry has set one.</summary>
     public byte[] Members { get; private set; } = [];
 
-    /// <summary>The cluster version as of that entry.</summary>
+    /// <summary>The cluster version as of <see cref="Last"/>.</summary>
     public int ClusterVersion { get; private set; } = Kv.ClusterVersion.Initial;
 
-    /// <summary>Fills the tables from the engine; <see cref="Follow"/> comes after it.</summary>
+    /// <summary>Fills the tables from the engine. At startup, call it before <see cref="Follow"/>.</summary>
     /// <returns>The running hash.</returns>
-    /// <exception cref="EngineCorruptException">The records do not fit together.</exception>
+    /// <exception cref="EngineCorruptException">The records are inconsistent.</exception>
     public ulong Load()
     {
         (Last, _hash, ClusterVersion) = ReadState(_engine);
@@ -54,7 +54,7 @@ internal sealed class RecordKeeper
             Check(_leases.Find(lease) is not null, "a key is attached to a missing lease");
             _leases.Attach(lease, id[8..]);
         });
-        _changed.Clear(); // If the tables are followed already, they have noted what was just read.
+        _changed.Clear(); // If change tracking is already on, it has recorded the loaded items as changes.
         return _hash;
     }
 
@@ -98,7 +98,7 @@ internal sealed class RecordKeeper
         }
     }
 
-    /// <summary>Notes what changes from now on.</summary>
+    /// <summary>Starts tracking the changes of the tables.</summary>
     public void Follow()
     {
         _sessions.Changed = _changed;
@@ -106,7 +106,7 @@ internal sealed class RecordKeeper
         _alarms.Changed = _changed;
     }
 
-    /// <summary>The tables were emptied, to be filled from a snapshot.</summary>
+    /// <summary>Discards the pending changes and the membership, before a snapshot is loaded.</summary>
     public void Clear()
     {
         _changed.Clear();
@@ -119,7 +119,7 @@ internal sealed class RecordKeeper
         _engine.PutRecord(RecordTable.Members, default, members);
     }
 
-    /// <summary>Stages what an entry changed, after all of it was applied.</summary>
+    /// <summary>Stages the records that an entry changed, after it was completely applied.</summary>
     public void Stage(EntryId last, ulong hash, int clusterVersion)
     {
         (Last, _hash, ClusterVersion) = (last, hash, clusterVersion);
@@ -151,7 +151,9 @@ internal sealed class RecordKeeper
         _changed.Clear();
     }
 
-    /// <summary>Stages what goes with the rows as they are; before each publish.</summary>
+    /// <summary>
+    /// Stages the log position, state hash and cluster version of the current rows. Call it before each publish.
+    /// </summary>
     public void StageState()
     {
         Span<byte> content = stackalloc byte[StateBytes + 2];
@@ -209,7 +211,7 @@ internal sealed class RecordKeeper
 
     private void LoadSessions()
     {
-        // They stand by client, and are loaded in order of their last use.
+        // Sessions are stored by client id, but must be loaded in order of their last use.
         var sessions = new List<(ulong LastUsed, UInt128 Client, ulong Highest, string Owner)>();
         _engine.ScanRecords(RecordTable.Sessions, (id, content) =>
         {

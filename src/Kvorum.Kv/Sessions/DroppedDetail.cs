@@ -1,11 +1,11 @@
 namespace Kvorum.Kv;
 
-/// <summary>Reads the rows of a result that was too large to keep from the history of the keys.</summary>
+/// <summary>Reconstructs from key history the rows of a result that was too large to record.</summary>
 public static class DroppedDetail
 {
-    /// <param name="result">Has <see cref="CommandResult.IsDetailDropped"/>.</param>
-    /// <param name="view">Has applied the command.</param>
-    /// <returns>The whole result; the given one if its history is compacted, ambiguous, or too large.</returns>
+    /// <param name="result">A result with <see cref="CommandResult.IsDetailDropped"/> set.</param>
+    /// <param name="view">A view that includes the command's effects.</param>
+    /// <returns>The complete result, or the given one if the history is compacted, ambiguous or too large.</returns>
     public static CommandResult Restore(Command command, CommandResult result, IEngineView view, long memoryBytesMax)
     {
         var history = new History(view, memoryBytesMax);
@@ -23,8 +23,8 @@ public static class DroppedDetail
     }
 
     /// <summary>
-    /// History has the states before and after a transaction, none in between, and does not tell which command deleted
-    /// a key. So this takes puts, and ranges before or after all of them.
+    /// Reconstructs a transaction's result. Only puts, and range reads before or after all puts, are supported: history
+    /// has no states within a transaction, and does not show which command deleted a key.
     /// </summary>
     private static TxnResult? Restore(Txn txn, bool succeeded, long revision, History history)
     {

@@ -1,7 +1,7 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Response details to bytes and back, for the session table and its snapshot (docs/formats.md, "Recorded responses").
+/// Encodes and decodes response details for the session table and its snapshot (docs/formats.md, "Recorded responses").
 /// </summary>
 internal static class ResultCodec
 {
@@ -13,13 +13,16 @@ internal static class ResultCodec
     private const byte NothingTag = 6;
 
     /// <summary>
-    /// The shortest encoding of a part: bounds what a count in the input may make the decoder allocate.
+    /// A part's minimum encoded size. The decoder uses it to reject an impossible count before allocating.
     /// </summary>
     private const int PartBytesMin = 1;
 
     private const int KeyValueBytesMin = 2 + 4 + (4 * 8);
 
-    /// <summary>Null for no detail, and for one above <see cref="KvLimits.RecordedDetailBytesMax"/>.</summary>
+    /// <summary>
+    /// Encodes a detail. Returns null if there is none or it exceeds <see cref="KvLimits.RecordedDetailBytesMax"/>,
+    /// except that an oversized transaction result keeps its success flag.
+    /// </summary>
     public static byte[]? Encode(object? detail, out bool isDropped)
     {
         isDropped = false;
@@ -48,7 +51,7 @@ internal static class ResultCodec
     }
 
     /// <summary>
-    /// Reads what <see cref="Encode"/> wrote; bytes of a snapshot were checked when they were loaded.
+    /// Decodes the output of <see cref="Encode"/>. Bytes from a snapshot were validated when it was loaded.
     /// </summary>
     public static object? Decode(byte[]? bytes)
     {

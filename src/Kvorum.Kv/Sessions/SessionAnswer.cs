@@ -1,11 +1,11 @@
 namespace Kvorum.Kv;
 
-/// <summary>What the session table says about a command before it runs.</summary>
+/// <summary>The outcome of looking up a command in the session table before it runs.</summary>
 internal enum SessionAnswer
 {
-    /// <summary>Not seen before: run it, then record its answer.</summary>
+    /// <summary>The command is new: run it, then record its response.</summary>
     Run,
 
-    /// <summary>Decided already, or refused: the result is the answer.</summary>
+    /// <summary>The command is a duplicate or is refused: return the lookup's result without running it.</summary>
     Answered,
 }

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>The sessions of one moment.</summary>
+/// <summary>A point-in-time copy of the client sessions, for a snapshot.</summary>
 internal sealed class SessionCapture(SessionTable.Session[] sessions, SessionTable.Answer[] answers)
 {
     public ref readonly SessionTable.Answer Answer(int slot) => ref answers[slot];

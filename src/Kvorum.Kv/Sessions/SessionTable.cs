@@ -4,24 +4,28 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Client id and sequence → the answer already given, so that a retried command takes effect once (thesis §6.3).
+/// Maps a client id and sequence number to the recorded response, so that a retried command takes effect only once
+/// (thesis §6.3).
 /// </summary>
 /// <remarks>
 /// <para>
-/// A session keeps the answers to the last <see cref="KvOptions.AnswersPerSessionMax"/> sequence numbers up to its
-/// highest one. Inside that window commands may come in any order, with gaps; below it an answer is gone.
+/// A session keeps the responses for a window of <see cref="KvOptions.AnswersPerSessionMax"/> sequence numbers, which
+/// ends at its highest one. Within the window, commands may arrive in any order and with gaps. Older responses are
+/// discarded.
 /// </para>
 /// <para>
-/// Sessions and answers stand in two arrays and point to each other by slot, because every idempotency key makes a
-/// session: 64 bytes for it, 64 for its answer, about 40 for its place in the lookup. The sessions of each holder form
-/// a list in order of their last use; the lookup is never enumerated, so nothing depends on its hash.
+/// Every idempotency key creates a session, so sessions must be small: 64 bytes each, 64 per response, and about 40 for
+/// the dictionary entry. Sessions and responses are stored in two arrays and linked by slot number. Each user's
+/// sessions form an LRU list. The dictionary is never enumerated, so no result depends on hash order.
 /// </para>
 /// </remarks>
 internal sealed class SessionTable
 {
     internal const int None = -1;
 
-    /// <summary>What one answer counts against <see cref="KvOptions.RecordedBytesMax"/>, its detail apart.</summary>
+    /// <summary>
+    /// The bytes that a response counts against <see cref="KvOptions.RecordedBytesMax"/>, without its detail.
+    /// </summary>
     internal const int AnswerBytes = 64;
 
     private const int BytesPerSession = 104;
@@ -46,13 +50,17 @@ internal sealed class SessionTable
 
     public int Count => _slots.Count;
 
-    /// <summary>Hears of what changes; null when nobody keeps it.</summary>
+    /// <summary>
+    /// Tracks changes that must be written to the engine; null if the engine does not persist records.
+    /// </summary>
     public ChangedRecords? Changed { get; set; }
 
-    /// <summary>Approximate memory. Any thread.</summary>
+    /// <summary>The approximate memory of the sessions and their responses. Thread-safe.</summary>
     public long Bytes => Volatile.Read(ref _recordedBytes) + ((long)Count * BytesPerSession);
 
-    /// <summary>Finds out whether a command must run. A known session is used by this, whatever comes out.</summary>
+    /// <summary>
+    /// Decides whether a command must run. In either case, an existing session is marked as recently used.
+    /// </summary>
     public SessionAnswer Find(
         SessionStamp stamp, ulong fingerprint, LogIndex index, ref StateHash hash, out CommandResult result)
     {
@@ -98,7 +106,7 @@ internal sealed class SessionTable
     }
 
     /// <summary>
-    /// Records the answer to a command that <see cref="Find"/> told to run; opens the session if it is new.
+    /// Records the response to a command that <see cref="Find"/> allowed to run, and opens the session if it is new.
     /// </summary>
     public void Record(
         SessionStamp stamp, string owner, ulong fingerprint, LogIndex index, in CommandResult result,
@@ -123,14 +131,16 @@ internal sealed class SessionTable
         hash.Add((ulong)stamp.Client, (ulong)(stamp.Client >> 64));
         hash.Add(stamp.Sequence, fingerprint);
 
-        // The answers of the session just used fit by themselves, so this ends without it.
+        // One session's responses always fit the limit, so the loop ends without evicting the current session.
         while (_recordedBytes > _options.RecordedBytesMax)
         {
             DropOldest(Largest(static holder => holder.SessionBytes, spared: slot), ref hash);
         }
     }
 
-    /// <summary>Opens the session of a command that was refused and may run later, unless it is there.</summary>
+    /// <summary>
+    /// Opens a session if it is new, without recording a response, so that a refused command can be retried.
+    /// </summary>
     public void Open(SessionStamp stamp, string owner, LogIndex index, ref StateHash hash)
     {
         FindOrOpen(stamp, owner, index, ref hash);
@@ -138,8 +148,8 @@ internal sealed class SessionTable
     }
 
     /// <summary>Drops the sessions last used before a log index.</summary>
-    /// <param name="isFair">Only those of holders that have at least the average.</param>
-    /// <returns>How many.</returns>
+    /// <param name="isFair">Whether to spare users whose sessions take less memory than the average.</param>
+    /// <returns>The number of dropped sessions.</returns>
     public long Expire(ulong lastUsedBefore, bool isFair, ref StateHash hash)
     {
         var before = Count;
@@ -155,12 +165,12 @@ internal sealed class SessionTable
         return before - Count;
     }
 
-    /// <summary>Where a client's session stands; null when there is none.</summary>
+    /// <summary>The slot of a client's session; null if there is none.</summary>
     public int? SlotOf(UInt128 client) => _slots.TryGetValue(client, out var slot) ? slot : null;
 
     public ref readonly Session At(int slot) => ref _sessions[slot];
 
-    /// <summary>The answer recorded under a sequence number; null when there is none.</summary>
+    /// <summary>The response recorded under a sequence number; null if there is none.</summary>
     public Answer? AnswerOf(UInt128 client, ulong sequence)
     {
         var place = SlotOf(client) is { } slot ? _sessions[slot].FirstAnswer : None;
@@ -184,7 +194,7 @@ internal sealed class SessionTable
     }
 
     /// <summary>Loads one session of a snapshot; they come in order of their last use.</summary>
-    /// <returns>Its slot; null when the order or the count is wrong.</returns>
+    /// <returns>The session's slot; null if it is out of order, a duplicate, or beyond the session limit.</returns>
     public int? TryLoad(UInt128 client, ulong highest, ulong lastUsed, string owner)
     {
         var isInOrder = Count == 0 || _lastLoaded < lastUsed;
@@ -199,7 +209,7 @@ internal sealed class SessionTable
         return slot;
     }
 
-    /// <summary>Loads one answer of a session; they come by rising sequence.</summary>
+    /// <summary>Loads one response of a session. Responses must arrive in sequence order.</summary>
     /// <returns>False when the sequence is out of order or out of the window.</returns>
     public bool TryLoad(int slot, in Answer answer)
     {
@@ -230,7 +240,9 @@ internal sealed class SessionTable
         return Open(stamp.Client, owner, index.Value);
     }
 
-    /// <summary>The first of those who hold most, leaving out one whose only session is spared.</summary>
+    /// <summary>
+    /// Returns the first holder with the highest measure, ignoring a holder whose only session is the spared one.
+    /// </summary>
     private Holder Largest(Func<Holder, long> measure, int spared)
     {
         Holder? largest = null;
@@ -328,7 +340,7 @@ internal sealed class SessionTable
         hash.Add((ulong)client, (ulong)(client >> 64));
     }
 
-    /// <summary>Inserts by sequence; a new highest one, the usual case, goes to the end.</summary>
+    /// <summary>Inserts a response in sequence order. Usually it has the highest number and is appended.</summary>
     private void Insert(int slot, in Answer answer)
     {
         var added = _answers.Take(int.MaxValue); // The real bound is RecordedBytesMax, in bytes.
@@ -391,7 +403,7 @@ internal sealed class SessionTable
             session.LastAnswer = None;
         }
 
-        _answers[dropped] = default; // Lets go of the detail.
+        _answers[dropped] = default; // Releases the detail for garbage collection.
         _answers.Release(dropped);
     }
 
@@ -409,7 +421,7 @@ internal sealed class SessionTable
         public int LastAnswer;
     }
 
-    /// <summary>A recorded answer; 56 bytes and its detail.</summary>
+    /// <summary>A recorded response. It takes 56 bytes plus its detail.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal record struct Answer
     {
@@ -420,7 +432,9 @@ internal sealed class SessionTable
         public byte[]? Detail;
         public int Next;
 
-        /// <summary>The low bits of the auth revision at which it was recorded; 0 if it was loaded.</summary>
+        /// <summary>
+        /// The low bits of the auth revision at which the response was recorded; 0 if it was loaded from storage.
+        /// </summary>
         public uint AuthRevision;
 
         public CommandStatus Status;

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>A growing array of structs whose free slots are used again, the last freed first.</summary>
+/// <summary>A growable array of structs that reuses free slots, most recently freed first.</summary>
 internal sealed class SlotArray<T>
     where T : struct
 {
@@ -40,6 +40,6 @@ internal sealed class SlotArray<T>
         _free[_freeCount++] = slot;
     }
 
-    /// <summary>The slots as they are now.</summary>
+    /// <summary>Returns a copy of the slots.</summary>
     public T[] Copy() => _items.AsSpan(0, _used).ToArray();
 }

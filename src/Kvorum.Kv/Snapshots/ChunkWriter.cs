@@ -3,7 +3,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>Gathers little-endian fields in one buffer that is used again, and hands it on when it is full.</summary>
+/// <summary>
+/// Writes little-endian fields into a reusable buffer, and passes it to the sink whenever it is full.
+/// </summary>
 internal sealed class ChunkWriter(ByteSink sink) : IDisposable
 {
     private readonly byte[] _buffer = LargeArray.Rent(SnapshotFormat.ChunkBytes);
@@ -34,14 +36,14 @@ internal sealed class ChunkWriter(ByteSink sink) : IDisposable
         _used += bytes.Length;
     }
 
-    /// <summary>Hands on what is gathered.</summary>
+    /// <summary>Passes the buffered bytes to the sink.</summary>
     public void Flush()
     {
         sink(_buffer.AsSpan(0, _used));
         _used = 0;
     }
 
-    /// <summary>Once, and nothing after it.</summary>
+    /// <summary>Returns the buffer to the pool. Call it only once, and do not use the writer afterwards.</summary>
     public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
 
     private Span<byte> Room(int length)

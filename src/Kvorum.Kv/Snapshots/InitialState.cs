@@ -3,22 +3,27 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The state that a new cluster begins with instead of an empty one: rows from elsewhere, each under the revision
-/// that it had there. Every node of the cluster begins with the same.
+/// Builds a non-empty initial state for a new cluster from imported rows, which keep their original revisions. Every
+/// node of the cluster starts from the same state.
 /// </summary>
 public sealed class InitialState : IDisposable
 {
-    /// <summary>It counts as the first entry of the log: whoever comes without it cannot go on from there.</summary>
+    /// <summary>The state counts as log entry 1, so a node that lacks it cannot catch up from the log alone.</summary>
     private static readonly LogIndex Applied = new(1);
 
     private readonly IEngine _engine = MemoryEngine.Create();
     private readonly SortedDictionary<long, LeaseView> _leases = [];
     private bool _hasLargeValue;
 
-    /// <summary>If set, the cluster starts at <see cref="ClusterVersion.Authentication"/>.</summary>
+    /// <summary>
+    /// The users and roles. If set, the cluster starts at <see cref="ClusterVersion.Authentication"/> or later.
+    /// </summary>
     public AuthState? Auth { get; set; }
 
-    /// <summary>With a quota or a lease's owner, the cluster starts at <see cref="ClusterVersion.Quotas"/>.</summary>
+    /// <summary>
+    /// The quotas. If there are any, or a lease has an owner, the cluster starts at
+    /// <see cref="ClusterVersion.Quotas"/>.
+    /// </summary>
     public QuotaState Quotas { get; set; } = QuotaState.Empty;
 
     /// <summary>If set, every row is added by <see cref="PutReference"/>, and no value stays in memory.</summary>
@@ -28,7 +33,9 @@ public sealed class InitialState : IDisposable
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
         PutReference(key, value, value.Length, header);
 
-    /// <summary>As <see cref="Put"/>, with what <see cref="Resolver"/> needs in place of the value.</summary>
+    /// <summary>
+    /// Like <see cref="Put"/>, but stores a reference from which <see cref="Resolver"/> gets the value.
+    /// </summary>
     public void PutReference(ReadOnlySpan<byte> key, ReadOnlySpan<byte> reference, int valueLength, in RowHeader header)
     {
         _hasLargeValue |= valueLength > KvLimits.ValueBytesMax;
@@ -36,13 +43,14 @@ public sealed class InitialState : IDisposable
     }
 
     /// <summary>
-    /// Adds a tombstone, also if compaction has dropped what it deleted: a watch may start at the compacted revision.
+    /// Adds a tombstone. It is kept even if the deleted row was compacted, because a watch may start at the compacted
+    /// revision.
     /// </summary>
     public void Delete(ReadOnlySpan<byte> key, Revision revision) =>
         _engine.Put(key, default, new RowHeader(revision, 0, 0, 0, IsTombstone: true));
 
-    /// <summary>Adds a lease that begins to count when the cluster does.</summary>
-    /// <returns>False when there is one of that id, or no room for one more.</returns>
+    /// <summary>Adds a lease whose TTL starts when the cluster starts.</summary>
+    /// <returns>False if the id is in use or the lease limit is reached.</returns>
     public bool Grant(long id, long ttlSeconds) =>
         _leases.Count < new KvOptions().LeasesMax
         && _leases.TryAdd(id, new LeaseView(id, ttlSeconds, Applied.Value, []) { SecondsLeft = ttlSeconds });
@@ -62,7 +70,9 @@ public sealed class InitialState : IDisposable
     public void ScanNewest<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => _engine.ScanNewest(KeyRange.From(default), ref visitor);
 
-    /// <summary>After the last row: the state as one that was applied. Every live key's lease must be there.</summary>
+    /// <summary>
+    /// Captures the finished state, after the last row was added. The lease of every live key must exist.
+    /// </summary>
     /// <param name="revision">At least that of the last row.</param>
     /// <param name="compactedRevision">The oldest revision that can be read; 0 for all.</param>
     public KvCapture Capture(long revision, long compactedRevision)
@@ -70,7 +80,7 @@ public sealed class InitialState : IDisposable
         _engine.Compact(compactedRevision);
         _engine.Publish(Applied, revision);
 
-        // Nodes that began with different states must differ for ever.
+        // Seed the state hash with the content, so that nodes with different initial states keep different hashes.
         var hash = default(StateHash);
         using (var view = OpenView())
         {

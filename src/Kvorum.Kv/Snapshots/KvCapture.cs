@@ -3,7 +3,7 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A moment of the state machine, to be written as a Raft snapshot's body or read row by row, from any thread.
+/// A point-in-time capture of the state machine. Any thread can write it as a Raft snapshot's body or read its rows.
 /// </summary>
 public sealed class KvCapture : IDisposable
 {
@@ -28,7 +28,7 @@ public sealed class KvCapture : IDisposable
 
     public LogIndex Applied { get; }
 
-    /// <summary><see cref="Applied"/> as a plain number, for those who do not know the log.</summary>
+    /// <summary><see cref="Applied"/> as a plain number, for callers that do not use the Raft types.</summary>
     public ulong AppliedIndex => Applied.Value;
 
     public long Revision { get; }
@@ -38,19 +38,23 @@ public sealed class KvCapture : IDisposable
 
     public ulong StateHash { get; }
 
-    /// <summary>Stays when the capture is disposed.</summary>
+    /// <summary>The users, roles and tokens. They remain valid after the capture is disposed.</summary>
     public AuthState Auth { get; internal set; } = AuthState.Empty;
 
-    /// <summary>In the order of <see cref="QuotaState.All"/>. Stays when the capture is disposed.</summary>
+    /// <summary>
+    /// The quotas, in the order of <see cref="QuotaState.All"/>. They remain valid after the capture is disposed.
+    /// </summary>
     public IReadOnlyList<Quota> Quotas { get; internal init; } = [];
 
-    /// <summary>Null if the store never was the target of one.</summary>
+    /// <summary>The migration into this store; null if there has never been one.</summary>
     public Migration? Migration { get; internal init; }
 
     /// <summary>The <see cref="Kv.ClusterVersion"/> that a reader of this state must support.</summary>
     public int ClusterVersion { get; internal init; } = Kv.ClusterVersion.Initial;
 
-    /// <summary>All leases, by rising id, without their keys. Stays when the capture is disposed.</summary>
+    /// <summary>
+    /// All leases, sorted by id and without their keys. They remain valid after the capture is disposed.
+    /// </summary>
     public IReadOnlyList<LeaseView> Leases => _leases;
 
     /// <summary>
@@ -64,10 +68,12 @@ public sealed class KvCapture : IDisposable
         where TVisitor : IRowVisitor, allows ref struct => _view.ScanAll(ref visitor);
 
     /// <summary>
-    /// Visits rows, in no particular order, for a format that stores every version of a list whole. The size of such
-    /// history is quadratic in the number of appends, and the quota does not bound it.
+    /// Visits rows, in no particular order, for a format that stores every version of a list in full. Such a history
+    /// grows quadratically with the number of appends, and the storage quota does not bound it.
     /// </summary>
-    /// <param name="expansionBytesMax">If whole lists add more than this, history is left out.</param>
+    /// <param name="expansionBytesMax">
+    /// History is omitted if expanding deltas to full lists adds more bytes than this.
+    /// </param>
     /// <returns>The compacted revision of the export: <see cref="Revision"/> if history was left out.</returns>
     public long Export<TVisitor>(long expansionBytesMax, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -162,7 +168,9 @@ public sealed class KvCapture : IDisposable
 
     public void Dispose() => _view.Dispose();
 
-    /// <summary>They precede the rows, so that a reader counts their use while it loads.</summary>
+    /// <summary>
+    /// Writes the quotas. They precede the rows, so that a reader can compute their usage while it loads.
+    /// </summary>
     private void WriteQuotas(ChunkWriter output)
     {
         foreach (var bytes in Quotas.Select(static quota => quota.Encode()))

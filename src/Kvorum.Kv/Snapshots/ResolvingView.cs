@@ -2,11 +2,14 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>Returns the value that a reference stands for. It stays valid.</summary>
+/// <summary>Returns the value that a reference stands for. The span must remain valid after later calls.</summary>
 public delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
 
-/// <summary>Shows the rows of a view that stores references with their values.</summary>
-/// <param name="references">Through the interface, the AOT compiler would nest visitors without end.</param>
+/// <summary>Wraps a view whose rows hold references, and replaces each reference with its value.</summary>
+/// <param name="references">
+/// The wrapped view. Its type is concrete, because with the interface the AOT compiler would instantiate nested visitor
+/// types endlessly.
+/// </param>
 internal sealed class ResolvingView(MemoryView references, ValueResolver resolve) : IEngineView
 {
     public LogIndex Applied => references.Applied;

@@ -2,19 +2,19 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>Numbers of the snapshot body's layout (docs/formats.md, "Snapshot body").</summary>
+/// <summary>The constants of the snapshot body's format (docs/formats.md, "Snapshot body").</summary>
 internal static class SnapshotFormat
 {
-    public const uint Magic = 0x5342_564B; // "KVBS" in the file's order of bytes.
+    public const uint Magic = 0x5342_564B; // "KVBS" in little-endian byte order.
     public const ushort Version = 8;
 
-    /// <summary>Still read: it has no alarms, and does not say what is left of leases.</summary>
+    /// <summary>The oldest readable version. It has neither alarms nor the remaining TTLs of leases.</summary>
     public const ushort VersionOldest = 2;
 
     /// <summary>The first version with alarms.</summary>
     public const ushort VersionWithAlarms = 3;
 
-    /// <summary>The first version that says what is left of leases.</summary>
+    /// <summary>The first version with the remaining TTLs of leases.</summary>
     public const ushort VersionWithSecondsLeft = 4;
 
     /// <summary>The first version with a cluster version. Not written at the initial cluster version.</summary>
@@ -48,7 +48,7 @@ internal static class SnapshotFormat
 
     public const int LeaseBytes = 8 + 8 + 8 + 8;
 
-    /// <summary>Before <see cref="VersionWithSecondsLeft"/>.</summary>
+    /// <summary>The size of a lease in versions before <see cref="VersionWithSecondsLeft"/>.</summary>
     public const int LeaseBytesBefore = 8 + 8 + 8;
 
     public const int AlarmBytes = 8 + 1;
@@ -67,6 +67,6 @@ internal static class SnapshotFormat
     };
 }
 
-/// <summary>What stands first in a snapshot body.</summary>
+/// <summary>The fields at the start of a snapshot body.</summary>
 internal readonly record struct SnapshotHeader(
     ushort Version, LogIndex Applied, long Revision, long CompactedRevision, ulong StateHash, int ClusterVersion);

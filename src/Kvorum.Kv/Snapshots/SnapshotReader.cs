@@ -5,8 +5,8 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Reads a snapshot body. The file around it has checksums; here every length is bounded before memory is taken for it,
-/// and every order is checked that the engine and the session table rely on.
+/// Reads a snapshot body. The enclosing file has the checksums. This class bounds every length before allocating, and
+/// verifies the ordering that the engine and the session table rely on.
 /// </summary>
 internal sealed class SnapshotReader(ByteSource source) : IDisposable
 {
@@ -28,10 +28,12 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     /// <summary>Set by <see cref="ReadTo"/>.</summary>
     public Migration? Migration { get; private set; }
 
-    /// <summary>Set by <see cref="ReadTo"/>, with their use.</summary>
+    /// <summary>The quotas and their usage, set by <see cref="ReadTo"/>.</summary>
     public QuotaState Quotas { get; private set; } = QuotaState.Empty;
 
-    /// <summary>Loads everything; the engine is left to be published.</summary>
+    /// <summary>
+    /// Loads the snapshot into the engine and the tables. The caller must then publish the engine's state.
+    /// </summary>
     public SnapshotHeader ReadTo(IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms)
     {
         var header = ReadHeader();
@@ -63,7 +65,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         return header;
     }
 
-    /// <summary>Once, and nothing after it.</summary>
+    /// <summary>Returns the buffer to the pool. Call it only once, and do not use the reader afterwards.</summary>
     public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
 
     private SnapshotHeader ReadHeader()
@@ -189,7 +191,9 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         }
     }
 
-    /// <summary>Rows come by key, then by rising revision.</summary>
+    /// <summary>
+    /// Verifies that rows are sorted by key and then revision, and finishes the previous key when a new one starts.
+    /// </summary>
     private void CheckOrder(ReadOnlySpan<byte> key, Revision revision)
     {
         var order = key.SequenceCompareTo(_previousKey.AsSpan(0, _previousKeyLength));
@@ -233,7 +237,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         }
     }
 
-    /// <summary>Counts the newest row of the previous key for its quotas and its lease.</summary>
+    /// <summary>Adds the previous key's newest row to the quota usage, and remembers its lease.</summary>
     private void EndKey()
     {
         var use = _isPreviousLive ? Quotas.Find(_previousKey.AsSpan(0, _previousKeyLength)) : null;
@@ -336,7 +340,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         return answer;
     }
 
-    /// <summary>The next bytes, in one piece; valid until the next call.</summary>
+    /// <summary>Reads the next bytes as a contiguous span, which is valid until the next call.</summary>
     private ReadOnlySpan<byte> Take(int length)
     {
         if (_end - _start < length)
@@ -355,7 +359,7 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         (_start, _end) = (0, _end - _start);
         while (_end < length)
         {
-            if (_end == _buffer.Length) // It grows with the bytes that arrive, whatever length they announce.
+            if (_end == _buffer.Length) // Grow only as bytes arrive, because the declared length may be wrong.
             {
                 var larger = LargeArray.Rent(Math.Min(length, 8 * _buffer.Length));
                 _buffer.CopyTo(larger, 0);

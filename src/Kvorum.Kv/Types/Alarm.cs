@@ -1,15 +1,17 @@
 namespace Kvorum.Kv;
 
-/// <summary>What is wrong (etcd v3 API, AlarmType; numbers are etcd's).</summary>
+/// <summary>The type of an alarm (etcd v3 API, AlarmType, with etcd's numbers).</summary>
 public enum AlarmKind : byte
 {
-    /// <summary>The state has outgrown what a node may hold: nothing is taken that makes it larger.</summary>
+    /// <summary>
+    /// The state exceeds a node's storage limit (etcd's NOSPACE). Writes that would enlarge it are refused.
+    /// </summary>
     SpaceExceeded = 1,
 
-    /// <summary>The nodes do not have the same state: nothing is read or written. Watchers go on.</summary>
+    /// <summary>The nodes' states have diverged. Reads and writes are refused, but watches continue.</summary>
     Corrupt = 2,
 }
 
-/// <summary>An alarm that was raised and not lifted yet.</summary>
-/// <param name="Node">Whose it is; 0 for nobody's in particular.</param>
+/// <summary>An active alarm.</summary>
+/// <param name="Node">The id of the affected node; 0 for no particular node.</param>
 public readonly record struct Alarm(ulong Node, AlarmKind Kind);

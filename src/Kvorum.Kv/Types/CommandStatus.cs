@@ -1,7 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// How a command ended. All but <see cref="Ok"/> changed nothing. Stable numbers: they are in snapshots.
+/// The outcome of a command. Any status but <see cref="Ok"/> means that nothing changed. The numbers are stored in
+/// snapshots and must not change.
 /// </summary>
 public enum CommandStatus : byte
 {
@@ -10,7 +11,7 @@ public enum CommandStatus : byte
     /// <summary>Append: the value is not a JSON array of strings.</summary>
     NotAList = 1,
 
-    /// <summary>Append: the list would pass <see cref="KvLimits.ValueBytesMax"/>.</summary>
+    /// <summary>Append: the list would exceed <see cref="KvLimits.ValueBytesMax"/>.</summary>
     ValueTooLarge = 2,
 
     /// <summary>The revision was compacted already.</summary>
@@ -19,40 +20,49 @@ public enum CommandStatus : byte
     /// <summary>The revision is in the future.</summary>
     FutureRevision = 4,
 
-    /// <summary>The sequence continues a session that has expired or was never seen: run anew only knowingly.</summary>
+    /// <summary>
+    /// The session has expired or never existed. An earlier attempt may have been applied, so do not resend the command
+    /// blindly.
+    /// </summary>
     UnknownSession = 5,
 
-    /// <summary>The answer to this sequence was discarded long ago; it was applied once, its result is gone.</summary>
+    /// <summary>
+    /// The sequence number is below the session's window. The command is not run, and any earlier response to it has
+    /// been discarded.
+    /// </summary>
     SequenceTooOld = 6,
 
-    /// <summary>Another command came under this sequence before.</summary>
+    /// <summary>A different command has already used this sequence number.</summary>
     SequenceReused = 7,
 
     /// <summary>A transaction writes one key twice (etcd: duplicate key given in txn request).</summary>
     DuplicateKey = 8,
 
-    /// <summary>Put that keeps what the key has: there is no such key.</summary>
+    /// <summary>A put asked to keep the value or lease of a key that does not exist.</summary>
     KeyNotFound = 9,
 
-    /// <summary>A lease of this id is there already.</summary>
+    /// <summary>A lease with this id already exists.</summary>
     LeaseExists = 10,
 
-    /// <summary>There is no such lease, or no more.</summary>
+    /// <summary>The lease never existed, has expired or was revoked.</summary>
     LeaseNotFound = 11,
 
-    /// <summary>There are as many leases as there may be (<see cref="KvOptions.LeasesMax"/>).</summary>
+    /// <summary>The lease limit is reached (<see cref="KvOptions.LeasesMax"/>).</summary>
     TooManyLeases = 12,
 
     /// <summary>
-    /// An alarm (<see cref="AlarmKind.SpaceExceeded"/>) forbids what makes the state larger. Not remembered for a
-    /// session: sent again once the alarm is lifted, the command runs.
+    /// An alarm (<see cref="AlarmKind.SpaceExceeded"/>) blocks commands that enlarge the state. This status is not
+    /// recorded in the session, so a retry runs once the alarm is cleared.
     /// </summary>
     SpaceExceeded = 13,
 
-    /// <summary>The same for <see cref="AlarmKind.Corrupt"/>, which forbids all but leases.</summary>
+    /// <summary>
+    /// An alarm (<see cref="AlarmKind.Corrupt"/>) blocks the command; leases still renew and expire. This status is not
+    /// recorded in the session, so a retry runs once the alarm is cleared.
+    /// </summary>
     ClusterCorrupt = 14,
 
-    /// <summary>There are as many alarms as there may be: 1,024.</summary>
+    /// <summary>The limit of 1,024 alarms is reached.</summary>
     TooManyAlarms = 15,
 
     /// <summary>
@@ -60,7 +70,9 @@ public enum CommandStatus : byte
     /// </summary>
     ResponseTooLarge = 16,
 
-    /// <summary>The node lacks the memory for the tombstones of so many keys. Decided before proposing, too.</summary>
+    /// <summary>
+    /// The node lacks the memory for the delete's tombstones. This is decided before the command is proposed.
+    /// </summary>
     DeleteTooLarge = 17,
 
     /// <summary>Authentication cannot be enabled without a user named root.</summary>

@@ -9,9 +9,9 @@ public static class KvLimits
     /// <summary>The largest list, and by default (<see cref="CommandLimits"/>) the largest value: 1.5 MiB.</summary>
     public const int ValueBytesMax = 1_572_864;
 
-    /// <summary>The largest detail of an answer kept for a retry, encoded: 64 KiB. A larger one is not kept.</summary>
+    /// <summary>The largest encoded response detail that a session records for retries: 64 KiB.</summary>
     public const int RecordedDetailBytesMax = 65_536;
 
-    /// <summary>By default the largest encoded command: value, key and room for the envelope.</summary>
+    /// <summary>The default size limit of an encoded command: a value, a key and the envelope.</summary>
     public const int CommandBytesMax = ValueBytesMax + KeyBytesMax + 1024;
 }

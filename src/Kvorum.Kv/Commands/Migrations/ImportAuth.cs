@@ -53,7 +53,8 @@ public sealed record ImportAuth(AuthState Auth) : MigrationCommand
             return false;
         }
 
-        // After the copy, the follower's snapshot may be older than that of the cut-over.
+        // After the initial copy, ignore an older auth state: the process that follows the source may send one that
+        // predates the cut-over's.
         if (kv.Migration.Phase is MigrationPhase.Copying || Auth.Revision >= kv.Auth.State.Revision)
         {
             kv.Auth.Replace(Auth);

@@ -3,19 +3,24 @@ using System.Buffers;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Writes whole revisions of a migration's source under their own numbers, and skips those that are here already.
+/// Imports complete revisions from a migration's source under their original numbers, and skips those that the store
+/// already has.
 /// </summary>
 /// <remarks>
 /// A lease exists, without expiring, while an imported key is attached to it. A row that does not continue the history
 /// makes the migration <see cref="MigrationPhase.Failed"/>.
 /// </remarks>
-/// <param name="After">The rows are all that the source has above this revision, which the store must have.</param>
-/// <param name="Rows">From <see cref="Write"/>, by rising revision.</param>
+/// <param name="After">
+/// The rows continue the source's history after this revision, which the store must have reached.
+/// </param>
+/// <param name="Rows">The rows in revision order, encoded by <see cref="Write"/>.</param>
 public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
 {
     internal const long RevisionMax = long.MaxValue / 2;
 
-    /// <summary>Then compacts to this revision, if the store has it and has not done so.</summary>
+    /// <summary>
+    /// The revision to compact to after the import. It is ignored if it is in the future or already compacted.
+    /// </summary>
     public long CompactRevision { get; init; }
 
     public override CommandKind Kind => CommandKind.ImportRows;
@@ -71,7 +76,7 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         return new ImportRows(after, rows) { CompactRevision = compact } is { IsWellFormed: true } read ? read : null;
     }
 
-    /// <summary>What attaching its keys to leases takes.</summary>
+    /// <summary>The memory needed to attach the imported keys to their leases.</summary>
     internal long LeaseBytes()
     {
         var bytes = 0L;
@@ -114,7 +119,7 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
         if (revision > kv.Revision)
         {
-            kv.SkipTo(revision); // Its tombstones deleted nothing.
+            kv.SkipTo(revision); // The last revision had only tombstones of missing keys.
         }
 
         if (CompactRevision > kv.CompactedRevision && CompactRevision <= kv.Revision)
@@ -125,7 +130,7 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         return true;
     }
 
-    /// <summary>Every revision changes a key, and every change follows the key's previous version.</summary>
+    /// <summary>Whether the row skips no revision and directly follows its key's previous version.</summary>
     private static bool ContinuesHistory(KvTransaction kv, in Row row)
     {
         var (next, exists) = (row.Header, kv.TryGet(row.Key, out var previous));

@@ -3,19 +3,25 @@ namespace Kvorum.Kv;
 /// <summary>The phases of a <see cref="Migration"/>, which only advance. The numbers are stored.</summary>
 public enum MigrationPhase : byte
 {
-    /// <summary>Rows come from a snapshot. The revision is the one that the source had compacted.</summary>
+    /// <summary>Rows come from a snapshot. The migration's revision is the source's compacted revision.</summary>
     Copying = 1,
 
-    /// <summary>Rows come from a watch, and each must continue its key's history. The revision is the copy's.</summary>
+    /// <summary>
+    /// Rows come from a watch, and each must continue its key's history. The migration's revision is that of the copied
+    /// snapshot.
+    /// </summary>
     Following = 2,
 
-    /// <summary>Still following; all keys were equal on both sides at the revision.</summary>
+    /// <summary>Rows still come from a watch, and both stores had equal keys at the migration's revision.</summary>
     Compared = 3,
 
-    /// <summary>The store was opened at the revision. Final.</summary>
+    /// <summary>The store was opened for writes at the migration's revision. This phase is final.</summary>
     Finished = 4,
 
-    /// <summary>The store differs from the source since the revision or earlier, and never opens. Final.</summary>
+    /// <summary>
+    /// The store diverged from the source at or before the migration's revision, and will never accept writes. This
+    /// phase is final.
+    /// </summary>
     Failed = 5,
 }
 
@@ -61,7 +67,7 @@ public abstract record MigrationCommand : Command
     {
     }
 
-    /// <summary>Whether it decodes to itself.</summary>
+    /// <summary>Whether the command is valid, so that decoding accepts its encoded form.</summary>
     internal abstract bool IsWellFormed { get; }
 
     internal sealed override CommandFlags BodyFlags => CommandFlags.None;

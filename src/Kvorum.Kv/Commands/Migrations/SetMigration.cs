@@ -6,8 +6,8 @@ public sealed record SetMigration(Migration Next) : MigrationCommand
     private const int LeaseBytes = 8 + 8;
 
     /// <summary>
-    /// For <see cref="MigrationPhase.Finished"/>: the source's leases, whose time begins then. A key whose lease is not
-    /// among them stays for ever, as it does in etcd.
+    /// For <see cref="MigrationPhase.Finished"/>: the source's leases, whose TTLs start when the command is applied. A
+    /// key whose lease is not listed never expires, as in etcd.
     /// </summary>
     public IReadOnlyList<(long Id, long TtlSeconds)> Leases { get; init; } = [];
 
