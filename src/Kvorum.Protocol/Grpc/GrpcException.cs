@@ -1,11 +1,13 @@
 namespace Kvorum.Protocol.Grpc;
 
-/// <summary>A call that did not end well: thrown by services, and by the client when it hears of it.</summary>
+/// <summary>
+/// A failed gRPC call. Services throw it to return a status, and the client throws it on receiving one.
+/// </summary>
 public sealed class GrpcException(GrpcStatusCode code, string detail, Exception? inner = null)
     : Exception(detail, inner)
 {
     public GrpcStatusCode Code { get; } = code;
 
-    /// <summary>What stands in <c>grpc-message</c>; clients may match it.</summary>
+    /// <summary>The text of <c>grpc-message</c>, which clients may match.</summary>
     public string Detail => Message;
 }

@@ -13,14 +13,14 @@ public static class GrpcFraming
     /// <summary>Bytes before each message.</summary>
     public const int HeaderBytes = 5;
 
-    /// <summary>How the refusal of a message above the limit begins. Clients look for this text.</summary>
+    /// <summary>The prefix of the error text for an oversized message. Clients match it.</summary>
     public const string TooLarge = "Message: ";
 
-    /// <summary>Takes the next message off the front of what has been received.</summary>
-    /// <param name="received">What has been received; without the message afterwards.</param>
+    /// <summary>Removes the next message from the front of the received bytes.</summary>
+    /// <param name="received">The received bytes. On success, they are advanced past the message.</param>
     /// <param name="messageBytesMax">The largest message accepted, in bytes.</param>
-    /// <param name="message">The message without its header; valid as long as what it was cut from.</param>
-    /// <returns>False when there is no whole message yet; nothing is taken then.</returns>
+    /// <param name="message">The message without its header, as a slice of the received bytes.</param>
+    /// <returns>False, with nothing consumed, if no complete message has arrived yet.</returns>
     /// <exception cref="GrpcException">
     /// ResourceExhausted: the length is above the limit. Unimplemented: the message is compressed. Internal: the
     /// first byte is neither 0 nor 1. The stream cannot go on after any of them.
@@ -65,7 +65,7 @@ public static class GrpcFraming
     }
 
     /// <summary>Reads a message's fields.</summary>
-    /// <exception cref="GrpcException">Internal: the bytes are no such message.</exception>
+    /// <exception cref="GrpcException">Internal: the bytes are not a valid message of this type.</exception>
     public static TMessage Parse<TMessage>(MessageParser<TMessage> parser, in ReadOnlySequence<byte> message)
         where TMessage : IMessage<TMessage>
     {

@@ -15,7 +15,7 @@ public static class GrpcText
 
     private const int TimeoutDigitsMax = 8;
 
-    /// <summary>Percent-encodes a status message: what is not printable ASCII, and the percent sign.</summary>
+    /// <summary>Percent-encodes the percent signs and all but printable ASCII in a status message.</summary>
     public static string Encode(string message)
     {
         foreach (var c in message)
@@ -29,7 +29,7 @@ public static class GrpcText
         return message;
     }
 
-    /// <summary>The other way round; what is not well encoded is taken as it stands.</summary>
+    /// <summary>Decodes a percent-encoded status message. Invalid escapes are left unchanged.</summary>
     public static string Decode(string encoded)
     {
         if (!encoded.Contains('%'))
@@ -57,8 +57,8 @@ public static class GrpcText
         return Encoding.UTF8.GetString([.. bytes]);
     }
 
-    /// <summary>How long the caller waits: at most eight digits and a unit, H, M, S, m, u or n.</summary>
-    /// <returns>False when the text is none; a timeout above <see cref="TimeSpan.MaxValue"/> becomes that.</returns>
+    /// <summary>Parses a grpc-timeout value: at most eight digits, followed by the unit H, M, S, m, u or n.</summary>
+    /// <returns>False if the text is invalid. The timeout is capped at <see cref="TimeSpan.MaxValue"/>.</returns>
     public static bool TryParseTimeout(ReadOnlySpan<char> text, out TimeSpan timeout)
     {
         timeout = default;
@@ -89,7 +89,9 @@ public static class GrpcText
         return true;
     }
 
-    /// <summary>A timeout as a header: in the finest unit whose number has at most eight digits.</summary>
+    /// <summary>
+    /// Formats a grpc-timeout value in the finest unit, from microseconds up, that needs at most eight digits.
+    /// </summary>
     public static string FormatTimeout(TimeSpan timeout)
     {
         const long CountMax = 99_999_999;

@@ -1,24 +1,28 @@
 namespace Kvorum.Protocol.Grpc;
 
 /// <summary>
-/// What Kvorum's clients and nodes tell each other beside etcd's messages (docs/etcd-compatibility.md).
+/// The gRPC metadata and error texts that Kvorum uses in addition to etcd's messages (docs/etcd-compatibility.md).
 /// </summary>
 public static class KvorumMetadata
 {
     /// <summary>
-    /// With <see cref="Sequence"/>: a write with these two takes effect once, however often it is sent.
+    /// The client's session id. A write with this header and <see cref="Sequence"/> takes effect once, however often it
+    /// is sent.
     /// </summary>
     public const string Session = "kvorum-session";
 
     public const string Sequence = "kvorum-sequence";
 
     /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
-    /// <remarks>With <see cref="Hints"/> it marks a page of a scan, which ends at 16 MiB.</remarks>
+    /// <remarks>
+    /// Together with <see cref="Hints"/>, it marks the request as a page of a scan, which is limited to 16 MiB.
+    /// </remarks>
     public const string SkipCount = "kvorum-skip-count";
 
     /// <summary>
-    /// Seconds, on a Put: the key gets a lease of its own, and the request's lease fields are ignored. A client sets
-    /// both fields, so that a server without this feature refuses the put instead of storing the key for good.
+    /// A TTL in seconds on a Put: the key gets its own lease, and the request's lease fields are ignored. The client
+    /// sets both lease and ignore_lease, so that a server without this feature refuses the put instead of storing the
+    /// key permanently.
     /// </summary>
     public const string Ttl = "kvorum-ttl";
 
@@ -32,11 +36,12 @@ public static class KvorumMetadata
     /// <remarks>"2" from a client that sends <see cref="SkipCount"/> with every page of a scan, else "1".</remarks>
     public const string Hints = "kvorum-hints";
 
-    /// <summary>In an answer: the URL of the leader, when another node answers.</summary>
+    /// <summary>In a response from a node that is not the leader: the leader's URL.</summary>
     public const string Leader = "kvorum-leader";
 
     /// <summary>
-    /// In a voter's response: "MEMBER=TAG,..." for the members it has met. A tag changes with the data directory.
+    /// In a voter's response: "MEMBER=TAG,..." for the members that it knows. A member's tag changes when its data
+    /// directory is replaced.
     /// </summary>
     public const string Incarnations = "kvorum-incarnations";
 
@@ -47,32 +52,35 @@ public static class KvorumMetadata
     public const string OmitsHistory = "kvorum-omits-history";
 
     /// <summary>
-    /// In the answer to a failed call that another attempt may better: <see cref="NoEffect"/>, or "unknown".
+    /// In the response to a retryable failure: whether the call took effect, as <see cref="NoEffect"/> or "unknown".
     /// </summary>
     public const string Effect = "kvorum-effect";
 
-    /// <summary>The cause of a failure whose status text is fixed by what etcd's clients retry.</summary>
+    /// <summary>The actual cause of a failure whose status text must be one that etcd's clients retry.</summary>
     public const string Reason = "kvorum-reason";
 
-    /// <summary>The call surely had no effect.</summary>
+    /// <summary>The <see cref="Effect"/> of a call that certainly changed nothing.</summary>
     public const string NoEffect = "none";
 
     /// <summary>
-    /// etcd's: ends a call on a node that knows no leader, and a stream on one that has heard of none for a while.
+    /// etcd's require-leader header. It fails a call if the node knows no leader, and a stream if it has had none for a
+    /// while.
     /// </summary>
     public const string HasLeader = "hasleader";
 
-    /// <summary>Why a node refuses every client while authentication is off. Clients look for this text.</summary>
+    /// <summary>The error text of a node with --require-auth while authentication is off. Clients match it.</summary>
     public const string AuthRequired =
         "Authentication is not enabled, and this node refuses all clients until it is (--require-auth). Start one "
         + "member without that flag, and run 'kvorum auth enable' there.";
 
-    /// <summary>How the refusal of a command begins whose session nobody knows.</summary>
+    /// <summary>The prefix of the error text for a command whose session is unknown.</summary>
     public const string UnknownSession = "kvorum: unknown session";
 
-    /// <summary>How the refusal of a sequence number begins that is too old, or was used for another request.</summary>
+    /// <summary>
+    /// The prefix of the error text for a sequence number that is too old or was used for another request.
+    /// </summary>
     public const string SequenceRefused = "kvorum: sequence";
 
-    /// <summary>Part of the refusal of <see cref="Ttl"/> by a cluster whose version is too low.</summary>
+    /// <summary>Part of the error text when the cluster version is too low for <see cref="Ttl"/>.</summary>
     public const string TtlUnsupported = "time to live needs cluster version";
 }

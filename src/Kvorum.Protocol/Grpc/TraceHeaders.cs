@@ -7,10 +7,10 @@ public static class TraceHeaders
 
     public const string State = "tracestate";
 
-    /// <summary>As much as the specification asks a system to pass on.</summary>
+    /// <summary>The length of tracestate that the specification asks systems to propagate.</summary>
     private const int StateLengthMax = 512;
 
-    /// <summary>Null for a state that is empty, too long, or not fit for a header.</summary>
+    /// <summary>Returns the tracestate, or null if it is empty, too long or not printable ASCII.</summary>
     public static string? StateOrNull(string? state) =>
         state is { Length: > 0 and <= StateLengthMax } && !state.AsSpan().ContainsAnyExceptInRange(' ', '~')
             ? state

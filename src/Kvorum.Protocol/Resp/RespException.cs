@@ -1,4 +1,4 @@
 namespace Kvorum.Protocol.Resp;
 
-/// <summary>Bytes that are no RESP, or more than the limits allow; the message says what was found.</summary>
+/// <summary>The input is not valid RESP, or exceeds a limit.</summary>
 public sealed class RespException(string message) : Exception(message);

@@ -1,6 +1,6 @@
 namespace Kvorum.Protocol.Resp;
 
-/// <summary>How large a value may be that a <see cref="RespReader"/> takes.</summary>
+/// <summary>Size limits for the values that a <see cref="RespReader"/> accepts.</summary>
 public sealed record RespLimits
 {
     /// <summary>Bytes of a line: a number, a simple string or an error. Default 64 KiB.</summary>
@@ -15,6 +15,6 @@ public sealed record RespLimits
     /// <summary>Items in all arrays of one value together. Default 1,048,576.</summary>
     public int ItemsMax { get; init; } = 1 << 20;
 
-    /// <summary>Arrays inside arrays. Default 8.</summary>
+    /// <summary>The maximum nesting depth of arrays. Default 8.</summary>
     public int DepthMax { get; init; } = 8;
 }

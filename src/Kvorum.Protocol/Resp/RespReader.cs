@@ -4,15 +4,15 @@ using System.Text;
 namespace Kvorum.Protocol.Resp;
 
 /// <summary>
-/// Reads values of RESP version 2 from bytes as they come, in pieces of any size. Each byte is looked at once, however
-/// small the pieces, and no more memory is taken than has been received. Not thread-safe.
+/// An incremental RESP2 parser that accepts input in chunks of any size. It never rescans earlier input, and its memory
+/// grows only with the bytes received. Not thread-safe.
 /// </summary>
-/// <remarks>Inline commands, which people type into telnet, are refused; so are the kinds of version 3.</remarks>
+/// <remarks>Inline commands (as typed into telnet) and RESP3 types are rejected.</remarks>
 public sealed class RespReader
 {
     private const int BufferBytesMin = 4096;
 
-    /// <summary>As much of wrong input as a message shows.</summary>
+    /// <summary>How many bytes of invalid input an error message quotes.</summary>
     private const int ShownBytesMax = 32;
 
     private readonly RespLimits _limits;
@@ -27,10 +27,10 @@ public sealed class RespReader
 
     public RespReader(RespLimits? limits = null) => _limits = limits ?? new RespLimits();
 
-    /// <summary>Nothing is left of what was received: it ended with a whole value.</summary>
+    /// <summary>Whether all input has been consumed, and it ended with a complete value.</summary>
     public bool IsAtStart => _start == _end && _open.Count == 0 && _awaitedBulk < 0;
 
-    /// <summary>Takes what was received; the caller may use the memory again.</summary>
+    /// <summary>Copies received bytes into the parser's buffer, so the caller may reuse their memory.</summary>
     public void Add(ReadOnlySpan<byte> received)
     {
         if (_buffer.Length - _end < received.Length)
@@ -42,9 +42,11 @@ public sealed class RespReader
         _end += received.Length;
     }
 
-    /// <summary>Takes the next whole value.</summary>
-    /// <returns>False when its end has not come yet.</returns>
-    /// <exception cref="RespException">It is no RESP, or above a limit: the stream cannot go on.</exception>
+    /// <summary>Reads the next complete value.</summary>
+    /// <returns>False if more input is needed.</returns>
+    /// <exception cref="RespException">
+    /// The input is not valid RESP or exceeds a limit. The stream cannot continue.
+    /// </exception>
     public bool TryRead(out RespValue value)
     {
         while (TryReadItem(out value))
@@ -60,8 +62,10 @@ public sealed class RespReader
         return false;
     }
 
-    /// <summary>Puts a value into the array it belongs to, and that into its own, as far as they are full.</summary>
-    /// <returns>Whether a value came out that belongs to none.</returns>
+    /// <summary>
+    /// Adds a value to the innermost open array, and closes each array that thereby becomes complete.
+    /// </summary>
+    /// <returns>Whether a top-level value is complete.</returns>
     private bool TryClose(ref RespValue value)
     {
         while (_open.Count > 0)
@@ -80,7 +84,9 @@ public sealed class RespReader
         return true;
     }
 
-    /// <summary>Reads a value that is no array, or the head of one: then there is no value yet.</summary>
+    /// <summary>
+    /// Reads a scalar or an array's header. The header of a non-empty array yields <see cref="RespKind.None"/>.
+    /// </summary>
     private bool TryReadItem(out RespValue value)
     {
         value = default;
@@ -127,7 +133,7 @@ public sealed class RespReader
         }
     }
 
-    /// <summary>An array without items is a value at once; another one waits for them.</summary>
+    /// <summary>Returns a null or empty array at once. Otherwise it opens an array for the items to come.</summary>
     private RespValue OpenOrEmpty(int? count)
     {
         if (count is not > 0)
@@ -215,7 +221,7 @@ public sealed class RespReader
         }
     }
 
-    /// <summary>A length; null for -1, which says that there is nothing.</summary>
+    /// <summary>Parses a length. Returns null for -1, which denotes a null string or array.</summary>
     private static int? Length(ReadOnlySpan<byte> digits, ReadOnlySpan<byte> line, int max) =>
         Number(digits, line) switch
         {
@@ -242,7 +248,7 @@ public sealed class RespReader
         return text.Append(line.Length > ShownBytesMax ? "…'" : "'").ToString();
     }
 
-    /// <summary>Moves what is unread to the front; takes twice the memory when that is not enough.</summary>
+    /// <summary>Moves the unread bytes to the front, and grows the buffer if it would be more than half full.</summary>
     private void MakeRoom(int bytes)
     {
         var unread = _end - _start;

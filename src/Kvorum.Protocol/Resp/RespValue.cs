@@ -2,16 +2,16 @@ using System.Text;
 
 namespace Kvorum.Protocol.Resp;
 
-/// <summary>What a value is; the numbers are the bytes it begins with.</summary>
+/// <summary>The type of a RESP value. Each number is the type's first byte on the wire.</summary>
 public enum RespKind : byte
 {
-    /// <summary>No value: what <c>default</c> is.</summary>
+    /// <summary>No value, as in a <c>default</c> instance.</summary>
     None = 0,
 
     /// <summary>A short text without line breaks, such as <c>OK</c>.</summary>
     Simple = (byte)'+',
 
-    /// <summary>As <see cref="Simple"/>; says what went wrong.</summary>
+    /// <summary>An error message, without line breaks.</summary>
     Error = (byte)'-',
 
     Integer = (byte)':',
@@ -41,21 +41,23 @@ public readonly struct RespValue
 
     public RespKind Kind { get; }
 
-    /// <summary>A bulk string or an array that is not there.</summary>
+    /// <summary>Whether this is a null bulk string or a null array.</summary>
     public bool IsNull { get; }
 
-    /// <summary>Of an <see cref="RespKind.Integer"/>; else 0.</summary>
+    /// <summary>The value of a <see cref="RespKind.Integer"/>; otherwise 0.</summary>
     public long Integer { get; }
 
-    /// <summary>Of a string or an error; else empty.</summary>
+    /// <summary>The content of a string or an error; otherwise empty.</summary>
     public ReadOnlyMemory<byte> Bytes => _bytes;
 
-    /// <summary>Of an array; else empty.</summary>
+    /// <summary>The items of an array; otherwise empty.</summary>
     public IReadOnlyList<RespValue> Items => _items ?? [];
 
     public bool IsError => Kind is RespKind.Error;
 
-    /// <summary>The bytes as text; an integer in digits. For people and for comparing with known words.</summary>
+    /// <summary>
+    /// The content as UTF-8 text, or an integer in decimal, for display and for comparison with keywords.
+    /// </summary>
     public string Text => Kind is RespKind.Integer
         ? Integer.ToString("D", null)
         : Encoding.UTF8.GetString(_bytes.Span);
@@ -71,9 +73,9 @@ public readonly struct RespValue
     public static RespValue OfArray(IReadOnlyList<RespValue> items) =>
         new(RespKind.Array, isNull: false, 0, default, items);
 
-    /// <param name="text">Without line breaks: a writer refuses others.</param>
+    /// <param name="text">Must not contain line breaks, or writing the value fails.</param>
     public static RespValue OfSimple(ReadOnlyMemory<byte> text) => new(RespKind.Simple, isNull: false, 0, text, null);
 
-    /// <param name="text">As of <see cref="OfSimple"/>; begins with a word in capitals, such as <c>ERR</c>.</param>
+    /// <param name="text">One line that begins with an upper-case word, such as <c>ERR</c>.</param>
     public static RespValue OfError(ReadOnlyMemory<byte> text) => new(RespKind.Error, isNull: false, 0, text, null);
 }

@@ -8,7 +8,9 @@ public static class RespWriter
 {
     private const int NumberBytesMax = 20;
 
-    /// <exception cref="ArgumentException">A simple string or error has a line break, or it is no value.</exception>
+    /// <exception cref="ArgumentException">
+    /// A simple string or error has a line break, or the kind is <see cref="RespKind.None"/>.
+    /// </exception>
     public static void Write(IBufferWriter<byte> output, in RespValue value)
     {
         var bytes = value.Bytes.Span;

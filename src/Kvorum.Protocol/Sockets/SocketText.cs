@@ -2,10 +2,10 @@ using System.Net.Sockets;
 
 namespace Kvorum.Protocol.Sockets;
 
-/// <summary>Describes failed connections where the system's own words mislead.</summary>
+/// <summary>Describes connection failures, and replaces system messages that are misleading.</summary>
 public static class SocketText
 {
-    /// <summary>The error's message, or its cause if a name could not be looked up.</summary>
+    /// <summary>Returns the error's message, or a clearer one for a temporary DNS failure.</summary>
     public static string Of(Exception error)
     {
         ArgumentNullException.ThrowIfNull(error);

@@ -7,8 +7,8 @@ namespace Kvorum.Protocol.Tls;
 /// <summary>Decides whether the other end's certificate is trusted, for nodes and clients alike.</summary>
 /// <remarks>
 /// As in Go, every certificate in the trust file is a trust anchor: a root, an intermediate CA, or the presented
-/// certificate itself. The framework accepts self-signed anchors only, but it verifies each link of a partial chain,
-/// so its findings count up to the first anchor. Revocation is not checked.
+/// certificate itself. .NET accepts only self-signed anchors, but it verifies each link of a partial chain, so this
+/// class uses its results up to the first anchor. Revocation is not checked.
 /// </remarks>
 public static class CertificateTrust
 {
@@ -17,7 +17,7 @@ public static class CertificateTrust
     private const X509ChainStatusFlags NoAnchor =
         X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain;
 
-    /// <param name="anchors">Null for the system's.</param>
+    /// <param name="anchors">The trust anchors; null for the system's trust store.</param>
     public static X509ChainPolicy PolicyOf(X509Certificate2Collection? anchors)
     {
         var policy = new X509ChainPolicy
@@ -35,7 +35,7 @@ public static class CertificateTrust
     }
 
     /// <summary>Evaluates the arguments of a validation callback, under a policy from <see cref="PolicyOf"/>.</summary>
-    /// <param name="trustSetting">What messages call the trust file.</param>
+    /// <param name="trustSetting">The name of the trust file's setting, for messages.</param>
     /// <returns>Null if the certificate is accepted.</returns>
     public static string? WhyRefused(
         object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors, string trustSetting)
@@ -115,13 +115,18 @@ public static class CertificateTrust
     private static X509ChainStatusFlags FlagsOf(IEnumerable<X509ChainStatus> statuses) =>
         statuses.Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status);
 
-    /// <summary>Version 1 has no extensions; the framework accepts it as a root only.</summary>
+    /// <summary>
+    /// Whether a certificate may sign others. X.509 version 1 has no extensions to check, and .NET accepts it only as a
+    /// root.
+    /// </summary>
     private static bool IsAuthority(X509Certificate2 certificate) => certificate.Version == 1
         || (certificate.Extensions.OfType<X509BasicConstraintsExtension>().Any(one => one.CertificateAuthority)
             && certificate.Extensions.OfType<X509KeyUsageExtension>()
                 .All(one => one.KeyUsages.HasFlag(X509KeyUsageFlags.KeyCertSign)));
 
-    /// <summary>Go honors anyExtendedKeyUsage (RFC 5280 §4.2.1.12); the framework does not.</summary>
+    /// <summary>
+    /// Whether anyExtendedKeyUsage permits the role (RFC 5280 §4.2.1.12). Go honors it, but .NET does not.
+    /// </summary>
     private static bool IsAllowedByAnyUsage(X509ChainElement[] path, string role)
     {
         const string Any = "2.5.29.37.0";

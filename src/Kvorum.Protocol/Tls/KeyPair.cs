@@ -11,12 +11,16 @@ public static class KeyPair
     private const string Rsa = "1.2.840.113549.1.1.1";
     private const string Ecdsa = "1.2.840.10045.2.1";
 
-    /// <summary>PKCS#8, PKCS#1 and SEC 1. Go tries each of them, whatever the block's label says.</summary>
+    /// <summary>
+    /// The PEM labels of PKCS#8, PKCS#1 and SEC 1 keys. As in Go, all formats are tried regardless of the label.
+    /// </summary>
     private static readonly string[] KeyLabels = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
 
     /// <param name="certificates">The certificate, followed by its chain.</param>
-    /// <param name="key">May be the same file.</param>
-    /// <exception cref="ArgumentException">They cannot be used; the message names the file and the cause.</exception>
+    /// <param name="key">The private key's file, which may also be the certificates' file.</param>
+    /// <exception cref="ArgumentException">
+    /// The certificate or key is unusable. The message names the file and the cause.
+    /// </exception>
     public static SslStreamCertificateContext Load(PemFile certificates, PemFile key)
     {
         var chain = certificates.Certificates();
@@ -45,12 +49,17 @@ public static class KeyPair
         }
     }
 
-    /// <summary>Windows runs TLS in another process, which cannot use an ephemeral key.</summary>
+    /// <summary>
+    /// Reimports the certificate on Windows, where TLS runs in another process that cannot use an ephemeral key.
+    /// </summary>
     private static X509Certificate2 ForSystemTls(X509Certificate2 certificate) => OperatingSystem.IsWindows()
         ? new X509Certificate2(certificate.Export(X509ContentType.Pkcs12))
         : certificate;
 
-    /// <summary>OpenSSL applies the system's security level only when a handshake begins.</summary>
+    /// <summary>
+    /// Tests the certificate with an in-memory handshake, because OpenSSL applies the system's security level only
+    /// then.
+    /// </summary>
     private static void BeginHandshake(SslStreamCertificateContext context)
     {
         if (!OperatingSystem.IsLinux())
@@ -73,7 +82,7 @@ public static class KeyPair
             }
             catch (IOException)
             {
-                // This side has written its hello and found no response.
+                // Expected: the stream ends after this side has written its hello.
             }
         }
     }
@@ -123,7 +132,7 @@ public static class KeyPair
                 }
                 catch (Exception error) when (error is CryptographicException or ArgumentException)
                 {
-                    // Another encoding, or another key.
+                    // The format is wrong, or the key does not match. Try the next.
                 }
             }
         }

@@ -56,7 +56,7 @@ public sealed record PemFile
     }
 
     /// <summary>The certificates, in order. As in Go, blocks that are cut off or not base64 are skipped.</summary>
-    /// <exception cref="ArgumentException">There is none, or one cannot be parsed.</exception>
+    /// <exception cref="ArgumentException">The file has no certificate, or one cannot be parsed.</exception>
     public X509Certificate2Collection Certificates()
     {
         const string Expected = "a certificate in PEM form";
@@ -91,7 +91,7 @@ public sealed record PemFile
         }
     }
 
-    /// <summary>What the file holds, for a message that says it lacks something.</summary>
+    /// <summary>Describes the file's actual content, for an error about a missing certificate or key.</summary>
     internal string Describe()
     {
         var blocks = Blocks()

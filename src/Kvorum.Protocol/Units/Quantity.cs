@@ -3,10 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Protocol.Units;
 
-/// <summary>The one grammar of numbers, sizes and durations that people type (docs/guide/server.md).</summary>
+/// <summary>Parses the numbers, sizes and durations that users enter (docs/guide/server.md).</summary>
 /// <remarks>
-/// Each method returns null for text outside the grammar. For text with several meanings it throws a
-/// <see cref="FormatException"/> whose message names them and follows the word "expected".
+/// Each method returns null for invalid text. For ambiguous text it throws a <see cref="FormatException"/> whose
+/// message lists the alternatives, worded to follow "expected".
 /// </remarks>
 public static partial class Quantity
 {
@@ -17,10 +17,12 @@ public static partial class Quantity
 
     private const int LengthMax = 64;
 
-    /// <summary>Larger numbers are reduced to this: it exceeds every limit, and no unit makes it overflow.</summary>
+    /// <summary>
+    /// Numbers are clamped to this value, which exceeds every limit but cannot overflow with any time unit.
+    /// </summary>
     private const decimal NumberMax = 1e19m;
 
-    /// <summary>The same for sizes, whose units are larger.</summary>
+    /// <summary>Sizes are clamped to this lower value before their larger units are applied.</summary>
     private const decimal UnitsMax = 1e13m;
 
     private const string Digits = "[0-9]+(?:_[0-9]+)*";
@@ -72,7 +74,7 @@ public static partial class Quantity
     }
 
     /// <summary>A duration: 500ms, 1.5s, 1h30m, 7 days, 00:01:30.</summary>
-    /// <param name="bareUnit">What a number without a unit counts, in milliseconds; null if it needs one.</param>
+    /// <param name="bareUnit">The milliseconds per unit of a bare number; null if a unit is required.</param>
     /// <param name="max">The caller's limit, which decides whether M could mean months.</param>
     public static decimal? Milliseconds(string text, decimal? bareUnit, decimal max)
     {
@@ -112,7 +114,7 @@ public static partial class Quantity
         [var first, var second] when byte.TryParse(first, out _) && byte.TryParse(second, out _) =>
             throw Ambiguous($"{first}h{second}m or {first}m{second}s"),
 
-        // The library would take 48:00:00 for 48 days.
+        // TimeSpan.TryParse would read 48:00:00 as 48 days.
         [var hours, var minutes, var seconds] when int.TryParse(hours, out var count) && count > 23 =>
             (count * Hour) + Clock($"0:{minutes}:{seconds}"),
         [_, _, _] when TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) =>
@@ -120,7 +122,7 @@ public static partial class Quantity
         _ => null,
     };
 
-    /// <summary>Each number with the unit after it, which only the last may lack.</summary>
+    /// <summary>Splits the text into pairs of number and unit. Only the last number may lack a unit.</summary>
     private static (decimal Number, string Unit)[]? TermsOf(string text)
     {
         text = text.Length <= LengthMax ? text.Trim() : "";
@@ -141,7 +143,7 @@ public static partial class Quantity
         number.Replace("_", "", StringComparison.Ordinal), NumberStyles.Float | NumberStyles.AllowThousands,
         CultureInfo.InvariantCulture, out var value) ? Math.Min(value, NumberMax) : NumberMax;
 
-    /// <summary>1,5GiB and 10.000 mean different things in different countries.</summary>
+    /// <summary>Rejects text such as 1,5GiB and 10.000, whose meaning depends on the locale.</summary>
     private static void RefuseSeparator(string text, bool mayBePoint)
     {
         var parts = Separated().Match(text.Trim()).Groups.Values.Skip(1).Where(group => group.Success);
