@@ -4,14 +4,14 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Writes the index of one generation's changes by revision, in which a watch finds what it has missed. Each publish
+/// Maintains the index of one generation's changes by revision, which watches use to find missed events. Each publish
 /// adds a block. The index is derived from the rows, and is rebuilt if they were loaded or written without it.
 /// </summary>
 internal sealed class ChangeIndex(Database database, uint generation)
 {
     private const int BlockBytes = 4 << 10;
 
-    /// <summary>The rows that one slice of the rebuild reads.</summary>
+    /// <summary>The maximum number of rows that one step of the rebuild reads.</summary>
     private const int IndexedRowsMax = 4_096;
 
     private const int IndexedBytesMax = 1 << 20;
@@ -22,19 +22,21 @@ internal sealed class ChangeIndex(Database database, uint generation)
     /// <summary>The row at which the rebuild continues.</summary>
     private (byte[] Key, Revision Revision) _next = ([], default);
 
-    /// <summary>No block stands before this one.</summary>
+    /// <summary>A lower bound of the revisions of the remaining blocks.</summary>
     private Revision _first;
 
     /// <summary>The index has all changes from this revision on; 0 if it is complete.</summary>
     public long From { get; private set; } = long.MaxValue;
 
-    /// <summary>Present once the index was rebuilt. It sorts before the blocks.</summary>
+    /// <summary>The key that marks a completely rebuilt index. It sorts before the blocks.</summary>
     private byte[] CompleteKey => Keys.Plain(generation, Table.Changes, []);
 
-    /// <summary>Starts with the rows that were found or loaded, whose last publish had this revision.</summary>
+    /// <summary>
+    /// Determines whether the stored index is complete up to the given revision, after a restart or a snapshot load.
+    /// </summary>
     public void Open(long revision, Batch batch)
     {
-        // An earlier release leaves the index alone, so it then lacks the last revision.
+        // Earlier releases do not update the index, so it lacks the last revision if one of them wrote last.
         var wasComplete = database.Get(database.NewestReads, CompleteKey) is not null;
         var hasLast = database.Get(database.NewestReads, Keys.Change(generation, EndOf(revision))) is not null;
         From = wasComplete && hasLast ? 0 : revision + 1;
@@ -53,7 +55,7 @@ internal sealed class ChangeIndex(Database database, uint generation)
         }
     }
 
-    /// <summary>Called for every publish that raises the revision.</summary>
+    /// <summary>Ends the current block. It is called for every publish that raises the revision.</summary>
     public void Publish(Batch batch, long revision) => EndBlock(batch, EndOf(revision));
 
     /// <summary>Indexes some of the rows before <see cref="From"/>, each in a block of its own.</summary>

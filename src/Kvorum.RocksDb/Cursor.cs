@@ -3,18 +3,21 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Walks over stored keys from a start to an excluded end, and jumps over long runs of deletion markers. When a move of
-/// RocksDB's iterator gives up, the cursor passes only the gaps between the known runs, and remembers the whole run.
+/// Iterates over the stored keys in [start, end), and skips long runs of RocksDB deletion markers. When the native
+/// iterator reaches its skip limit, the cursor scans only the gaps between the cached runs, and then caches the
+/// combined run.
 /// </summary>
 internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWalk = false) : IForwardCursor
 {
-    /// <summary>Passing so many markers and old versions costs about as much as the seeks of a jump.</summary>
+    /// <summary>Stepping over this many markers and old versions costs about as much as seeking past them.</summary>
     private const int SkipsMax = 128;
 
-    /// <summary>A walk passes all markers, because each seek would waste what it has read ahead.</summary>
+    /// <summary>
+    /// The native iterator. A full scan has no skip limit, because each seek would discard its read-ahead.
+    /// </summary>
     private readonly Iterator _iterator = moment.Iterate(start, end, isWalk ? null : SkipsMax, isWalk);
 
-    /// <summary>A copy of the key, from which a move that gave up goes on.</summary>
+    /// <summary>A copy of the current key, from which to resume after the iterator reaches its skip limit.</summary>
     private byte[] _key = [];
 
     private int _keyLength;

@@ -4,14 +4,17 @@ using Kvorum.Storage;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The two databases beside a node's own: the checkpoint that it sends, and the one that it receives. They are in
-/// subdirectories, so that links and renames stay on one file system.
+/// Sends a checkpoint of the node's database, and receives another node's. Both are kept in subdirectories, so that
+/// hard links and renames stay on one file system.
 /// </summary>
 internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options, EngineIdentity identity)
 {
     private readonly string _outgoing = Path.Combine(path, "outgoing");
 
-    /// <summary>They are read once, in order, so they need neither a cache nor many open files.</summary>
+    /// <summary>
+    /// The options for transferred databases. They are read once, in order, so they need little cache and few open
+    /// files.
+    /// </summary>
     private readonly RocksOptions _options =
         options with { IsFrozen = true, BlockCacheBytes = 4 << 20, OpenFilesMax = 16 };
 
@@ -27,7 +30,7 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
             using (var copy = (RocksEngine)RocksEngine.Open(_outgoing, _options))
             {
                 sink = begin(copy);
-                copy.Flush(); // Opening it has written, and closing it would not report a failure.
+                copy.Flush(); // Opening the copy wrote to it. Flush now, because closing would not report a failure.
             }
 
             FileArchive.Write(_outgoing, format, sink);
@@ -43,7 +46,7 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
     {
         try
         {
-            // Whatever is left there would become a part of the database.
+            // Leftover files would become part of the received database.
             DropReceived();
             FileArchive.Check(!Directory.Exists(Switch.Incoming), $"'{Switch.Incoming}' cannot be emptied");
             disk.CreateDirectory(Switch.Incoming);
@@ -60,7 +63,7 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
         {
-            // The usual advice is for a failure of the node's own files.
+            // Replace the usual message, whose advice applies only to the node's own files.
             DropReceived();
             throw e is EngineCorruptException
                 ? new EngineCorruptException($"The received files are corrupt: {text}. Check the disks of both nodes.")
@@ -68,7 +71,8 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (IsRefusal(e))
         {
-            // Any other failure stops the node, and the files tell its next start to ask for rows.
+            // Clean up only after harmless failures. Any other stops the node, and the leftover files then make it
+            // request a row snapshot after its restart.
             DropReceived();
             throw;
         }
@@ -76,11 +80,13 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
     public void DropReceived() => Remove(Switch.Incoming);
 
-    /// <summary>Removes what a crash has left. The node's data directory must be locked.</summary>
-    /// <returns>Whether there were received files that no switch was committed to.</returns>
+    /// <summary>
+    /// Removes the files of a transfer that a crash interrupted. The node's data directory must be locked.
+    /// </summary>
+    /// <returns>Whether there were received files from a switch that was never committed.</returns>
     public bool DropLeftovers()
     {
-        Switch.Finish(); // Once it is committed, the received files are the only state.
+        Switch.Finish(); // A committed switch must finish, because the received files are then the only state.
         var hasReceived = disk.List(Switch.Incoming).Count > 0;
         Array.ForEach([Switch.Incoming, _outgoing, $"{_outgoing}.tmp"], Remove);
         return hasReceived;
@@ -98,11 +104,13 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // It is not there, or another program has a file open on Windows. The next start tries again.
+            // The directory is missing, or another program has a file open on Windows. The next start tries again.
         }
     }
 
-    /// <summary>Reading every row makes RocksDB check and decompress every block of data.</summary>
+    /// <summary>
+    /// Verifies a received database by reading every row, which makes RocksDB check and decompress every data block.
+    /// </summary>
     /// <exception cref="EngineCorruptException">A block is damaged, or keys are missing.</exception>
     private static void Verify(Moment received)
     {

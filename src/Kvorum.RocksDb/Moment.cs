@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// What one publish made visible: a snapshot of RocksDB, held by the engine while it is the newest and by the views
-/// that were opened on it.
+/// The state that one publish made visible, as a reference-counted RocksDB snapshot. Each open view holds a reference,
+/// and so does the engine until it publishes a newer state.
 /// </summary>
 internal sealed class Moment
 {
@@ -30,16 +30,20 @@ internal sealed class Moment
 
     public ScanCaches Caches { get; }
 
-    /// <summary>Rises with each snapshot, also when maintenance takes another at the same revision.</summary>
+    /// <summary>
+    /// A sequence number that increases with each snapshot, even if maintenance takes one at the same revision.
+    /// </summary>
     public required long Number { get; init; }
 
     /// <inheritdoc cref="ChangeIndex.From"/>
     public required long IndexedFrom { get; init; }
 
-    /// <summary>Read options that see this moment. Throws if a row has outlived its view.</summary>
+    /// <summary>
+    /// Read options for this snapshot. Throws if it was released, as when a row is used after its view was closed.
+    /// </summary>
     public nint Reads => Volatile.Read(ref _holders) > 0 ? field : throw new ObjectDisposedException(nameof(Moment));
 
-    /// <summary>Of the newest moment: whether anybody but the engine holds it, or an older one is still held.</summary>
+    /// <summary>Whether a reader holds this state or an older one. It is meaningful only on the newest state.</summary>
     public bool IsDatabaseShared => Volatile.Read(ref _holders) > 1 || Database.Holders > 2;
 
     public RowReader Reader => field ??= new RowReader(
@@ -60,13 +64,18 @@ internal sealed class Moment
         return new Cursor(this, start, end, isWalk);
     }
 
-    /// <summary>The known runs of markers; those of this moment's start once a later one has added any.</summary>
+    /// <summary>
+    /// The cached runs of deletion markers that are valid for this snapshot: the current set, or the set as of its
+    /// creation if a later snapshot has added any.
+    /// </summary>
     public DeletedRangeSet KnownMarkers(Table table) =>
         Caches.MarkersOf(table).Known is var known && known.Latest <= Number ? known
         : table is Table.Newest ? _markers.Newest
         : _markers.History;
 
-    /// <summary>False when the moment is over; there is a newer one then, or the engine is closed.</summary>
+    /// <summary>
+    /// Adds a reference. Returns false if this state was released, because a newer one exists or the engine is closed.
+    /// </summary>
     public bool TryHold()
     {
         var seen = Volatile.Read(ref _holders);

@@ -3,7 +3,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Reads a moment as of an earlier revision, from its newest rows and its history.</summary>
+/// <summary>Reads a published state as of an earlier revision, by combining its newest rows and its history.</summary>
 internal readonly struct PastReader(Moment moment, long revision)
 {
     /// <summary>The key's last row in the history at or before the revision, if the key existed then.</summary>
@@ -11,7 +11,7 @@ internal readonly struct PastReader(Moment moment, long revision)
     {
         using var history = OpenHistory(key);
 
-        // Tombstones count as superseded below every revision.
+        // A tombstone stores -1 as its superseding revision, so it always fails this test.
         var exists = history.SeekLast() && BinaryPrimitives.ReadInt64LittleEndian(history.Value) > revision;
         row = exists ? moment.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[8..])) : default;
         return exists;
@@ -50,7 +50,10 @@ internal readonly struct PastReader(Moment moment, long revision)
         run.End();
     }
 
-    /// <summary>A key that was deleted after the revision is in the history only.</summary>
+    /// <summary>
+    /// Visits a range in descending order. It merges both tables, because a key that was deleted after the revision
+    /// exists only in the history.
+    /// </summary>
     public void ScanBackward<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {

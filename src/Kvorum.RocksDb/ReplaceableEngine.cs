@@ -9,10 +9,12 @@ namespace Kvorum.RocksDb;
 /// </summary>
 internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 {
-    /// <summary>The longest that a switch waits for open views, while new ones wait for it.</summary>
+    /// <summary>
+    /// How long a switch to received files waits for open views to close. New views are blocked meanwhile.
+    /// </summary>
     private static readonly TimeSpan ViewWaitMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Held for a whole switch.</summary>
+    /// <summary>Held for the duration of a switch to received files.</summary>
     private readonly Lock _switching = new();
 
     private readonly Func<RocksEngine> _open;
@@ -21,18 +23,22 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     private volatile RocksEngine _engine;
     private int _isSwitching;
 
-    /// <summary>The last process ended while it received files. If they caused that, they would do so again.</summary>
+    /// <summary>
+    /// Whether to request a row snapshot instead of files, because the previous process died while receiving files and
+    /// they might crash it again.
+    /// </summary>
     private volatile bool _needsRows;
 
     private Action<EngineCorruptException> _tell = static _ => { };
     private long _bytesGoal = long.MaxValue;
 
-    /// <param name="disk">For received files. RocksDB itself uses the real one.</param>
+    /// <param name="disk">The disk for received files. RocksDB itself always uses the real file system.</param>
     public ReplaceableEngine(IDisk disk, string path, RocksOptions options, EngineIdentity identity)
     {
         _open = () => (RocksEngine)RocksEngine.Open(path, options, identity);
         _transfer = new FileTransfer(disk, path, options, identity);
-        _needsRows = _transfer.DropLeftovers(); // Opening writes, and they may have filled the disk.
+        // Clean up first: opening needs disk space, which leftover files may have used up.
+        _needsRows = _transfer.DropLeftovers();
         _engine = _open();
         try
         {
@@ -69,7 +75,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         lock (_switching)
         {
-            // For the stream, and for a checkpoint that is a copy or outlives the merge of its tables.
+            // Space is needed for the stream, and for the checkpoint if it is a copy or its files are compacted
+            // meanwhile.
             DemandRoomFor(2 * BytesUsed);
             _transfer.Send(_engine.Newest.Database, _format, begin);
         }
@@ -106,7 +113,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public IEngineView OpenView()
     {
-        // First the view, then the question: a switch either finds the view open, or is noticed here.
+        // Open the view before checking the flag, so that a concurrent switch either sees the view or is seen here.
         try
         {
             var view = _engine.OpenView();
@@ -119,7 +126,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         }
         catch (ObjectDisposedException)
         {
-            // Unless a switch has closed it, this is thrown again below.
+            // A switch may have closed the engine. If not, the retry below throws again.
         }
 
         lock (_switching)

@@ -21,7 +21,7 @@ public static class RocksDirectory
     }
 
     /// <summary>
-    /// The paths of a closed engine's files, also if a crash interrupted their replacement. Changes nothing.
+    /// Lists the paths of a closed engine's files, even if a crash interrupted their replacement. It changes nothing.
     /// </summary>
     public static IReadOnlyList<string> FilesOf(string path) => [.. new FileSwitch(new ReadOnlyDisk(), path).Files()];
 
@@ -29,7 +29,7 @@ public static class RocksDirectory
     /// <exception cref="EngineCorruptException">An earlier run found damage.</exception>
     internal static void Prepare(string path)
     {
-        // RocksDB's files are readable by everybody, and so may be the volume around them.
+        // Restrict the directory, because RocksDB's files, and possibly the volume, are world-readable.
         const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
         _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
         new FileSwitch(new FileDisk(), path).Finish();

@@ -3,18 +3,22 @@ using Kvorum.Storage;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>How much of the files is data, counted from cluster version 5 on, and when the rest is reclaimed.</summary>
+/// <summary>
+/// Tracks the size of live data and history (from cluster version 5 on), and decides when to reclaim disk space.
+/// </summary>
 public sealed partial class RocksEngine
 {
-    /// <summary>Rows that one call reads to learn their sizes.</summary>
+    /// <summary>The maximum number of rows that one call reads to find their sizes.</summary>
     private const int CountedRowsMax = 4_096;
 
-    /// <summary>So many work list entries that hold their sizes cost about as much as reading one row.</summary>
+    /// <summary>
+    /// Scanning this many work list entries with stored sizes costs about as much as reading one row.
+    /// </summary>
     private const int EntriesPerRead = 8;
 
     private bool _mayStoreSizes;
 
-    /// <summary>Until then, <see cref="_sizes"/> lacks the rows that the count has not reached.</summary>
+    /// <summary>Whether the initial count has finished. Until then, <see cref="_sizes"/> is incomplete.</summary>
     private volatile bool _isCounted;
 
     private long _freeBytes = long.MaxValue;
@@ -26,13 +30,18 @@ public sealed partial class RocksEngine
 
     private long _bytesGoal = long.MaxValue;
 
-    /// <summary>Since space was last reclaimed. What an earlier process left is unknown, so it may be much.</summary>
+    /// <summary>
+    /// The bytes dropped since space was last reclaimed. It starts high, because an earlier process may have left any
+    /// amount.
+    /// </summary>
     private long _droppedBytes = long.MaxValue / 2;
 
-    /// <summary>What a byte takes in the files, at most 1: the average of live rows, history and waste.</summary>
+    /// <summary>
+    /// The compression ratio (file bytes per raw byte, at most 1), averaged over live rows, history and waste.
+    /// </summary>
     private double _compression = 1;
 
-    /// <summary>The size of the files when that was measured.</summary>
+    /// <summary>The size of the files when the compression ratio was last measured.</summary>
     private long _fileBytes;
 
     public long DataBytes => BytesUsed is var used && _isCounted ? Compressed(_sizes.Total) : used;
@@ -152,14 +161,15 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// A merge rewrites all data, so it waits until an eighth as much was dropped and the files reach 1.5 times the
-    /// limit on data. Files that are mostly waste are cheap to merge, so half the limit suffices for them. A store that
-    /// is short of disk space or above its quota takes no writes, and cannot wait.
+    /// Whether to start a full RocksDB compaction. It rewrites all data, so it normally waits until an eighth as much
+    /// was dropped and the files reach 1.5 times the data limit. Half the limit suffices for files that are mostly
+    /// waste, which are cheap to compact. A store that is short of disk space or above its quota accepts no writes, and
+    /// cannot wait.
     /// </summary>
     /// <param name="isDropping">More rows are about to be dropped.</param>
     private bool IsReclaimDue(bool isDropping)
     {
-        // A backup may keep all old files until it ends, and markers are no reason to risk a full disk.
+        // Compact for deletion markers only if the disk can hold a second copy, because a backup may pin all old files.
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed)
             && RoomBytes + BytesUsed is var needed
             && Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
@@ -178,7 +188,8 @@ public sealed partial class RocksEngine
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && weighted > Volatile.Read(ref _bytesGoal));
 
-        // A merge that fills the disk stops the node. Without a count, the size of its output is unknown.
+        // A compaction that fills the disk stops the node, so check that its output fits. That size is unknown until
+        // the rows are counted.
         return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
             >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
     }
@@ -189,12 +200,13 @@ public sealed partial class RocksEngine
     /// </summary>
     private void ChooseCompression()
     {
-        var limit = Volatile.Read(ref _bytesGoal); // Its largest value means that the disk was not measured yet.
+        var limit = Volatile.Read(ref _bytesGoal); // long.MaxValue means that the disk has not been measured yet.
         var hasRoom = _sizes.Total < Math.Min(limit, _reclaimAboveBytes) / 4;
         var isDue = hasRoom ? limit < long.MaxValue && _database.IsLastLevelFast is null
             : _database.IsLastLevelFast is true;
 
-        // RocksDB saves its options, and a write that fails stops the node. A disk that fills up needs Zstandard most.
+        // The change writes an options file, and a failed write stops the node. Require little free space for
+        // Zstandard, which a nearly full disk needs most.
         var freeBytesMin = hasRoom ? _buffersBytesMax : 1 << 20;
         if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
         {

@@ -5,13 +5,15 @@ namespace Kvorum.RocksDb;
 /// <summary>Records, compaction, and loading a snapshot.</summary>
 public sealed partial class RocksEngine
 {
-    /// <summary>Rows that one piece of background work drops.</summary>
+    /// <summary>The number of rows that one maintenance step drops.</summary>
     private const int DroppedRowsMax = 1_024;
 
     /// <summary>The work list of a snapshot is written in batches of this size.</summary>
     private const long LoadedBytesMax = 1 << 20;
 
-    /// <summary>The row loaded last: whether it is a key's newest is known when the next one comes.</summary>
+    /// <summary>
+    /// The key of the last loaded row. That row is buffered until the next shows whether it is the key's newest.
+    /// </summary>
     private byte[] _loadedKey = [];
 
     private int _loadedKeyLength;
@@ -56,13 +58,13 @@ public sealed partial class RocksEngine
         {
             StoreSizes(_batch);
             _database.Write(_batch);
-            Enter(_newest.State); // The published view predates the drops, and would keep their rows.
+            Enter(_newest.State); // Take a new snapshot, because the current one would pin the dropped rows.
         }
 
         var isCounting = CountSlice();
         if (IsReclaimDue(isDropping: hasMore))
         {
-            ChooseCompression(); // After a start with a lower quota, nothing may have been published.
+            ChooseCompression(); // After a restart with a lower quota, no publish may have chosen the compression yet.
             _reclaimer.Request();
             _droppedBytes = 0;
         }
@@ -97,7 +99,7 @@ public sealed partial class RocksEngine
 
     public void Clear()
     {
-        // What is loaded from now on is under a new generation, so that the state before stays until it is published.
+        // Load into a new generation, so that the old state stays intact until the new one is published.
         _staging.Clear();
         _batch.Clear();
         Array.ForEach(_loaders, loader => loader.Discard());
@@ -106,7 +108,8 @@ public sealed partial class RocksEngine
         EndCount();
         _stagedSizes = default;
         _generation++;
-        (_caches, _index) = (new ScanCaches(0), new ChangeIndex(_database, _generation)); // Views keep the old ones.
+        // Open views keep the old caches.
+        (_caches, _index) = (new ScanCaches(0), new ChangeIndex(_database, _generation));
         (_keyCount, _compacted, _workStart) = (0, 0, WorkAt(0));
     }
 
@@ -189,7 +192,9 @@ public sealed partial class RocksEngine
         }
     }
 
-    /// <summary>Removes what a snapshot replaced, or what is left of one that was not loaded to its end.</summary>
+    /// <summary>
+    /// Deletes the generations that a snapshot replaced, and any left by an incomplete snapshot load.
+    /// </summary>
     private void DropOtherGenerations()
     {
         if (_generation > 1)

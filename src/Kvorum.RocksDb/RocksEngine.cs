@@ -6,18 +6,21 @@ using Kvorum.Raft;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Rows in files instead of memory: the data may be larger than memory, and a restart finds it as of the last flush.
+/// A storage engine on RocksDB. Its data may be larger than memory, and survives a restart as of the last flush.
 /// </summary>
 /// <remarks>
-/// Nothing is durable before <see cref="Flush"/>, or before a write buffer was full: the Raft log has what is missing.
-/// A write or flush that fails throws <see cref="IOException"/> and must stop the node. Why it is built so: DESIGN.md.
+/// Writes become durable only on <see cref="Flush"/> or when a write buffer fills; after a crash, the rest is replayed
+/// from the Raft log. A failed write or flush throws <see cref="IOException"/> and must stop the node. DESIGN.md has
+/// the rationale.
 /// </remarks>
 public sealed partial class RocksEngine : IDeltaEngine
 {
-    /// <summary>Milliseconds between two looks at how large it is.</summary>
+    /// <summary>The minimum interval between measurements of the engine's size, in milliseconds.</summary>
     private const long MeasureInterval = 100;
 
-    /// <summary>Of old files that are merged into new ones, before the old ones go; about.</summary>
+    /// <summary>
+    /// The approximate extra disk space that a RocksDB compaction needs before it deletes its input files.
+    /// </summary>
     private const long MergedBytesMax = 1L << 30;
 
     private readonly string _path;
@@ -29,23 +32,29 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly long _reclaimAboveBytes;
     private readonly bool _isCompressed;
 
-    /// <summary>What goes around the staging: a snapshot's work list, and what compaction drops.</summary>
+    /// <summary>
+    /// Holds the writes that bypass staging, such as a snapshot's work list and compaction's deletes.
+    /// </summary>
     private readonly Batch _batch = new();
 
-    /// <summary>For the tables that a snapshot fills in key order: newest rows, history and large values.</summary>
+    /// <summary>
+    /// Bulk loaders for the tables that a snapshot fills in key order: newest rows, history and large values.
+    /// </summary>
     private readonly TableLoader[] _loaders;
 
     private Moment _newest;
     private ScanCaches _caches;
     private ChangeIndex _index;
 
-    /// <summary>Rows are written under this one; the published one but while a snapshot is loaded.</summary>
+    /// <summary>
+    /// The generation that rows are written to. It differs from the published one only during a snapshot load.
+    /// </summary>
     private uint _generation;
 
     private long _keyCount;
     private long _compacted;
 
-    /// <summary>No entry of the work list stands before this key.</summary>
+    /// <summary>A lower bound of the keys in compaction's work list.</summary>
     private byte[] _workStart;
 
     /// <summary>The key whose newest row was looked up last, which is nearly always the one to be written.</summary>
@@ -101,7 +110,10 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     public long KeyCount => Newest.State.KeyCount;
 
-    /// <summary>Measured now and then: RocksDB counts under a lock that its writers need.</summary>
+    /// <summary>
+    /// The size of the files and memtables. It is cached briefly, because measuring takes a lock that RocksDB's writers
+    /// need.
+    /// </summary>
     public long BytesUsed
     {
         get
@@ -113,7 +125,7 @@ public sealed partial class RocksEngine : IDeltaEngine
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
                 _bytesUsed = fileBytes + _bufferedBytes;
                 MeasureCompression(fileBytes);
-                _database.ReportBackgroundError(); // A node asks for the size regularly, also while it is idle.
+                _database.ReportBackgroundError(); // Checked here because even an idle node polls the size.
                 newest.LetGo();
                 Volatile.Write(ref _measuredAt, now);
             }
@@ -132,11 +144,13 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     internal Moment Newest => Volatile.Read(ref _newest);
 
-    /// <summary>Opens the engine in a directory, which is made when it is not there.</summary>
+    /// <summary>Opens the engine in a directory, which is created if it is missing.</summary>
     /// <exception cref="RocksMissingException">RocksDB is not installed; the message names the package.</exception>
-    /// <exception cref="EngineCorruptException">What is there is damaged; the message names the file.</exception>
-    /// <param name="identity">Noted in a new directory, demanded of an old one; null: anybody's.</param>
-    /// <exception cref="IOException">The directory is in use, another node's, or cannot be read.</exception>
+    /// <exception cref="EngineCorruptException">The stored data is corrupt. The message names the file.</exception>
+    /// <param name="identity">
+    /// The owner, which is recorded in a new directory and verified in an existing one; null to skip both.
+    /// </param>
+    /// <exception cref="IOException">The directory is in use, belongs to another node, or cannot be read.</exception>
     public static IEngine Open(string path, RocksOptions options, EngineIdentity? identity = null)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -169,7 +183,9 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     public void TellOfDamage(Action<EngineCorruptException> tell) => _database.Damaged = tell;
 
-    /// <summary>For what is in memory, and for merging: RocksDB does not go on after it found a full disk.</summary>
+    /// <summary>
+    /// Ensures free disk space for the write buffers and a compaction, because RocksDB stops once the disk is full.
+    /// </summary>
     public void DemandRoom() => Demand(RoomBytes);
 
     public void DemandRoomToFlush() => Demand(Volatile.Read(ref _bufferedBytes));
@@ -185,7 +201,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         where TVisitor : IRowVisitor, allows ref struct
     {
         var (start, end) = Keys.Bounds(_generation, Table.Newest, range);
-        _foundKey = null; // The scan's rows are taken in order, from the first.
+        _foundKey = null; // Reset the cached lookup, because scanned rows must be consumed in order, from the first.
         using var cursor = _staging.Merge(new Cursor(_newest, start, end), end, keepsRows: true);
         RocksView.ScanNewest(cursor, cursor.Seek(start), StagedReader, ref visitor);
     }
@@ -254,7 +270,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// The index published before the flush began: what is written during it may be in the files as well, or not.
+    /// Flushes, and returns the log index that was published before the flush began. Concurrent writes may or may not
+    /// be included.
     /// </summary>
     public LogIndex Flush()
     {
@@ -291,9 +308,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
     }
 
-    /// <summary>
-    /// Closes the files, what is published written to them, as soon as the last view is closed as well.
-    /// </summary>
+    /// <summary>Releases the database. It is flushed and closed as soon as the last view is closed.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
@@ -357,7 +372,9 @@ public sealed partial class RocksEngine : IDeltaEngine
         _staging.Put(place, row, isNew);
     }
 
-    /// <summary>The state machine looks at a key before it writes it: then the answer is at hand.</summary>
+    /// <summary>
+    /// Looks up a key's newest row. The result is cached, because the state machine reads a key just before writing it.
+    /// </summary>
     [MemberNotNull(nameof(_foundKey))]
     private byte[]? Find(ReadOnlySpan<byte> key)
     {
@@ -388,8 +405,10 @@ public sealed partial class RocksEngine : IDeltaEngine
         return (place, before);
     }
 
-    /// <summary>A row is not the newest from <paramref name="since"/> on.</summary>
-    /// <param name="isExtended">The next row is a delta, so this one stays until their chain ends.</param>
+    /// <summary>Adds a row that was superseded at <paramref name="since"/> to the history.</summary>
+    /// <param name="isExtended">
+    /// Whether the next row is a delta, in which case this row must stay until the chain ends.
+    /// </param>
     private void AddHistory(
         bool isLoaded, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended)
     {
@@ -404,7 +423,9 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
     }
 
-    /// <summary>A tombstone is needed up to its revision, whatever comes after it.</summary>
+    /// <summary>
+    /// Adds a tombstone to the history. It becomes obsolete at the next revision, regardless of later writes.
+    /// </summary>
     private void AddTombstone(bool isLoaded, ReadOnlySpan<byte> key, Revision revision)
     {
         var place = Keys.History(_generation, key, revision);
@@ -415,7 +436,10 @@ public sealed partial class RocksEngine : IDeltaEngine
         AddWork(isLoaded, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
     }
 
-    /// <summary>Adds an entry to compaction's work list. With the size in it, dropping a row needs no read.</summary>
+    /// <summary>
+    /// Adds an entry to compaction's work list. It includes the size if allowed, so that dropping the row needs no
+    /// read.
+    /// </summary>
     private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] places, long bytes)
     {
         _stagedSizes = _stagedSizes.Plus(0, bytes);
@@ -428,7 +452,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         var entry = Keys.Superseded(_generation, since, kind);
         if (!isLoaded && (kind & Obsolete.Tombstone) != 0)
         {
-            _staging.PutLater(entry, places); // It lies apart from the entry of the deleted row.
+            // Defer this entry, because its key is not adjacent to that of the deleted row's entry.
+            _staging.PutLater(entry, places);
         }
         else
         {
@@ -436,7 +461,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
     }
 
-    /// <param name="isRead">The writer may read it before the next publish.</param>
+    /// <param name="isRead">Whether the writer may read the value before the next publish.</param>
     private void Store(bool isLoaded, byte[] key, ReadOnlySpan<byte> value, bool isRead = false)
     {
         if (isLoaded)

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A view of a <see cref="RocksEngine"/>: the moment it holds.</summary>
+/// <summary>A view of a <see cref="RocksEngine"/>, which holds a reference to one published state.</summary>
 internal sealed class RocksView(Moment moment) : IEngineView
 {
     private Moment? _moment = moment;
@@ -14,7 +14,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     public long CompactedRevision => Open.State.Compacted;
 
-    /// <summary>Rows read by history scans, by which tests bound the work.</summary>
+    /// <summary>The number of rows read by history scans. Tests use it to check their cost.</summary>
     internal long HistorySteps { get; private set; }
 
     private Moment Open
@@ -142,7 +142,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.LetGo();
 
-    /// <summary>Visits the newest rows from the cursor's on.</summary>
+    /// <summary>Visits the newest rows, starting at the cursor's position.</summary>
     internal static void ScanNewest<TVisitor>(
         IForwardCursor cursor, bool isAtKey, RowReader reader, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -156,7 +156,9 @@ internal sealed class RocksView(Moment moment) : IEngineView
     private static byte[]? GetNewest(Moment open, ReadOnlySpan<byte> key) =>
         open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
 
-    /// <returns>False if the compacted revision changed the key again: only its last change is left.</returns>
+    /// <returns>
+    /// False if the change is at the compacted revision, and a later change in that revision superseded it.
+    /// </returns>
     private static bool TryGetChange(Moment open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
     {
         var isCompacted = revision.Main == open.State.Compacted;
@@ -185,10 +187,10 @@ internal sealed class RocksView(Moment moment) : IEngineView
     }
 
     /// <summary>
-    /// Leaves out what the compacted revision has dropped, even where it is still stored: how far the background work
-    /// has come must not show.
+    /// Visits the history of a range. Compacted rows are omitted even if they are still stored, because results must
+    /// not depend on the progress of background compaction.
     /// </summary>
-    /// <param name="steps">Falls below zero if the scan gives up.</param>
+    /// <param name="steps">The remaining row budget. It becomes negative if the scan stops for lack of budget.</param>
     private void ScanHistory<TVisitor>(
         in KeyRange range, long fromRevision, bool isWalk, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -199,8 +201,8 @@ internal sealed class RocksView(Moment moment) : IEngineView
         using var values = new ValueCursor(open, range, isWalk);
         var reader = open.Reader.InOrder(values);
 
-        // A tombstone of the compacted revision itself counts unless that revision put the key again: the next row
-        // tells.
+        // A tombstone at the compacted revision is visible unless the same revision put the key again, so hold it back
+        // until the next row is known.
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
         var wantsMore = true;

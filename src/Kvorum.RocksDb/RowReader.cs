@@ -3,17 +3,21 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>Decodes the stored rows of one view, or of the writer.</summary>
-/// <param name="openCursor">Reads from a start to an excluded end, in the same state that the rows come from.</param>
-/// <param name="copy">So does this.</param>
+/// <param name="openCursor">Opens a cursor over [start, end) in the state that the rows come from.</param>
+/// <param name="copy">Copies a stored value from the state that the rows come from.</param>
 internal sealed class RowReader(
     uint generation, Func<byte[], byte[], IForwardCursor> openCursor, RowReader.TryCopy copy)
 {
-    /// <summary>False unless the stored key has exactly as many bytes as the destination.</summary>
+    /// <summary>
+    /// Copies a stored key's value. Returns false if it is missing, or its length differs from the destination's.
+    /// </summary>
     public delegate bool TryCopy(byte[] stored, Span<byte> destination);
 
     public uint Generation => generation;
 
-    /// <summary>A reader for rows in stored order.</summary>
+    /// <summary>
+    /// Returns a reader that fetches large values through the cursor, for rows that are read in stored order.
+    /// </summary>
     public RowReader InOrder(ValueCursor values) =>
         new(generation, openCursor, (stored, destination) => values.MoveTo(stored) is { } cursor
             ? cursor.Value.Length == destination.Length && cursor.Value.TryCopyTo(destination)
@@ -50,7 +54,9 @@ internal sealed class RowReader(
             reader.CopyValue(Keys.Value(reader.Generation, key, revision), destination);
     }
 
-    /// <summary>The rows before a delta are adjacent in the history table, so one seek finds them all.</summary>
+    /// <summary>
+    /// Assembles a list from the rows before a delta. They are adjacent in the history table, so one seek finds them.
+    /// </summary>
     private sealed class Chain(RowReader reader, byte[] start, Func<byte[], byte[], IForwardCursor> openCursor)
         : DeltaChain
     {

@@ -4,8 +4,7 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Walks over all stored versions of a range, by key, then rising revision: the history and the newest rows side by
-/// side.
+/// Iterates over all stored versions in a range, by key and then revision, by merging the history and the newest rows.
 /// </summary>
 internal sealed class RowWalk : IDisposable
 {
@@ -16,7 +15,7 @@ internal sealed class RowWalk : IDisposable
     private readonly Cursor _history;
     private readonly Cursor _newest;
 
-    /// <summary>Where the next move takes the history's cursor, if not to its next row.</summary>
+    /// <summary>The key that the history cursor seeks to on the next move; null to advance normally.</summary>
     private byte[]? _sought;
 
     private byte[] _historyKey = [];
@@ -30,8 +29,8 @@ internal sealed class RowWalk : IDisposable
     private bool _hasNewest;
     private bool _isAtHistory;
 
-    /// <param name="isWalk">It reads everything, so it reads ahead and leaves the cache to others.</param>
-    /// <param name="firstRevision">The versions of the range's first key before this one may be left out.</param>
+    /// <param name="isWalk">Whether this is a full scan, which reads ahead and does not fill the block cache.</param>
+    /// <param name="firstRevision">For the range's first key, versions before this revision may be skipped.</param>
     public RowWalk(Moment moment, in KeyRange range, bool isWalk = false, Revision firstRevision = default)
     {
         _generation = moment.State.Generation;
@@ -40,13 +39,14 @@ internal sealed class RowWalk : IDisposable
         _sought = Keys.History(_generation, range.Start, firstRevision);
     }
 
-    /// <summary>Valid until the next move, like the row.</summary>
+    /// <summary>The current row's key, valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _isAtHistory ? HistoryKey : NewestKey;
 
     public RowHeader Header { get; private set; }
 
     /// <summary>
-    /// From which main revision on the row is not the key's last; never for the newest one, unknown of tombstones.
+    /// The main revision that superseded the current row. It is <see cref="long.MaxValue"/> for a newest row, and for a
+    /// tombstone, whose successor is not recorded.
     /// </summary>
     public long Since { get; private set; }
 
@@ -59,8 +59,8 @@ internal sealed class RowWalk : IDisposable
     public Row Read(RowReader reader) =>
         reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
 
-    /// <param name="fromRevision">Rows that were superseded before it may be skipped, or repeated.</param>
-    /// <param name="toRevision">Rows after it may be skipped.</param>
+    /// <param name="fromRevision">Rows superseded before this revision may be skipped or repeated.</param>
+    /// <param name="toRevision">Rows after this revision may be skipped.</param>
     public bool MoveNext(long fromRevision = 0, long toRevision = long.MaxValue)
     {
         _hasNewest = Steps++ == 0 ? _newest.SeekFirst() : _isAtHistory ? _hasNewest : _newest.MoveNext();
@@ -88,7 +88,7 @@ internal sealed class RowWalk : IDisposable
         return _isAtHistory || _hasNewest;
     }
 
-    /// <summary>Lets the next move skip the history of the keys before this one, which have no newest row.</summary>
+    /// <summary>Makes the next move skip to this key's history. The skipped keys must have no newest row.</summary>
     public void SkipTo(ReadOnlySpan<byte> key) => _sought = Keys.HistoryStart(_generation, key);
 
     public void Dispose()

@@ -2,7 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>What the scans of one generation have learned. The writer tells it of every new and deleted key.</summary>
+/// <summary>
+/// The caches that speed up one generation's scans. The writer reports every created and deleted key to them.
+/// </summary>
 internal sealed class ScanCaches(long revision)
 {
     private const int DeletesPerProbe = 1_024;
@@ -10,12 +12,14 @@ internal sealed class ScanCaches(long revision)
     /// <summary>Ranges of stored keys that have only deletion markers, since a <see cref="Moment.Number"/>.</summary>
     private readonly DeletedRanges _newestMarkers = new(), _historyMarkers = new();
 
-    /// <summary>Of the deletes since the last probe.</summary>
+    /// <summary>The lowest deleted key and the number of deletes since the last <see cref="Probe"/>.</summary>
     private (byte[]? Lowest, int Count) _deletes;
 
     public KeyCounter Counter { get; } = new(revision);
 
-    /// <summary>Keys that are deleted since a revision, and whose history may still be there.</summary>
+    /// <summary>
+    /// Ranges of deleted keys whose history may still be stored, each with the revision since which it is empty.
+    /// </summary>
     public DeletedRanges DeletedKeys { get; } = new();
 
     public DeletedRanges MarkersOf(Table table) => table is Table.Newest ? _newestMarkers : _historyMarkers;
@@ -36,7 +40,9 @@ internal sealed class ScanCaches(long revision)
         _deletes = (lowest, _deletes.Count + 1);
     }
 
-    /// <summary>After many deletes, passes the run of markers at the lowest one before a request does.</summary>
+    /// <summary>
+    /// After many deletes, scans and caches the run of markers at the lowest deleted key, so that no request has to.
+    /// </summary>
     public void Probe(Moment moment)
     {
         if (_deletes is ({ } lowest, >= DeletesPerProbe))

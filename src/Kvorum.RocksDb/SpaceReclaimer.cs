@@ -1,15 +1,16 @@
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Merges all files in the background, which frees the space of deleted rows and removes their markers. RocksDB does so
-/// by itself only as new writes arrive, so never on an idle node, or in a store that has exceeded its quota.
+/// Runs a full RocksDB compaction in the background, which frees the space of deleted rows and removes their deletion
+/// markers. RocksDB compacts by itself only as writes arrive, so never on an idle node or in a store that exceeds its
+/// quota.
 /// </summary>
 internal sealed class SpaceReclaimer(Database database) : IDisposable
 {
-    /// <summary>Fewer markers are not worth a flush.</summary>
+    /// <summary>The minimum number of deletion markers that justifies a flush and compaction.</summary>
     public const int MarkersMin = 10_000;
 
-    /// <summary>A merge for markers rewrites at most this much data per marker.</summary>
+    /// <summary>A compaction to remove deletion markers may rewrite at most this many bytes per marker.</summary>
     public const int BytesPerMarker = 256;
 
     private Task _merges = Task.CompletedTask;
@@ -18,14 +19,14 @@ internal sealed class SpaceReclaimer(Database database) : IDisposable
     public bool IsBusy => !_merges.IsCompleted;
 
     /// <summary>
-    /// About how many deletion markers scans may meet. Of those in the files at the start, half are of the work list,
-    /// which no scan reads again.
+    /// The approximate number of deletion markers that scans may encounter. At startup only half of the stored ones
+    /// count, because the rest belong to the work list, where no scan revisits them.
     /// </summary>
     public long Markers { get; set; } = database.SumOfTables("# deletions") / 2;
 
     public bool HasManyMarkers(long dataBytes) => Markers >= Math.Max(MarkersMin, dataBytes / BytesPerMarker);
 
-    /// <summary>Starts a merge, after the one that is running. Only the engine's writer calls this.</summary>
+    /// <summary>Queues a full compaction behind any running one. Only the engine's writer calls this.</summary>
     public void Request()
     {
         Markers = 0;
@@ -41,7 +42,7 @@ internal sealed class SpaceReclaimer(Database database) : IDisposable
         }
     }
 
-    /// <summary>Aborts the merge, so that the database can close.</summary>
+    /// <summary>Aborts a running compaction, so that the database can close.</summary>
     public void Dispose()
     {
         Native.rocksdb_disable_manual_compaction(database.Handle);

@@ -1,20 +1,25 @@
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Changes that only the writer sees until they are written together: a plain batch, and an index of those changes that
-/// the writer may read again. RocksDB's indexed batch would index all of them, and more than double a delete's cost.
+/// Buffers changes that only the writer sees until they are written atomically. It combines a plain write batch with an
+/// index of the changes that the writer may read back. RocksDB's indexed batch would index all changes, and more than
+/// double a delete's cost.
 /// </summary>
 internal sealed class Staging(Database database) : IDisposable
 {
-    /// <summary>The first rows of a scan are kept for a delete that follows it, up to these limits.</summary>
+    /// <summary>How many rows of a scan are cached, so that a following delete need not read them again.</summary>
     public const int ScannedRowsMax = 1_024;
 
     public const int ScannedBytesMax = 2 << 20;
 
-    /// <summary>Deleted ranges are searched one by one, so further deletes get entries.</summary>
+    /// <summary>
+    /// The maximum number of deleted ranges, which are searched linearly. Further deletes are indexed per key.
+    /// </summary>
     public const int RangesMax = 4_096;
 
-    /// <summary>If so many scanned rows follow a deleted one, it starts a range instead of getting an entry.</summary>
+    /// <summary>
+    /// A delete is tracked as a range, rather than per key, if at least this many scanned rows follow it.
+    /// </summary>
     private const int RangeRowsMin = 64;
 
     private const int LaterPutsMax = 256;
@@ -25,26 +30,28 @@ internal sealed class Staging(Database database) : IDisposable
     private readonly Queue<(byte[] Key, byte[] Value)> _scanned = new();
     private readonly List<(byte[] Key, byte[] Value)> _later = [];
 
-    /// <summary>All written rows from the first key to the last are deleted. Entries take precedence.</summary>
+    /// <summary>Inclusive key ranges in which all stored rows are deleted. Per-key entries take precedence.</summary>
     private readonly List<(byte[] First, byte[] Last)> _deleted = [];
 
     private int _scannedBytes;
 
-    /// <summary>The cursor whose rows are still added to <see cref="_scanned"/>, which must have no gap.</summary>
+    /// <summary>
+    /// The cursor whose rows are being cached in <see cref="_scanned"/>. The cached rows must be contiguous.
+    /// </summary>
     private MergedCursor? _keeper;
 
-    /// <summary>The scanned row that <see cref="Get"/> returned last, until it is deleted.</summary>
+    /// <summary>The key of the scanned row that <see cref="Get"/> returned last, until it is deleted.</summary>
     private byte[]? _taken;
 
-    /// <summary>The last range ends with the scanned row before that one.</summary>
+    /// <summary>Whether the last deleted range ends just before <see cref="_taken"/>, and so can be extended.</summary>
     private bool _isRangeOpen;
 
-    /// <summary>What is put here directly is not found before it is written.</summary>
+    /// <summary>The underlying batch. Changes added to it directly cannot be read until it is written.</summary>
     public Batch Batch { get; } = new();
 
     public int DeletedRangeCount => _deleted.Count;
 
-    /// <param name="isNew">The key has no value now.</param>
+    /// <param name="isNew">Whether the key does not currently exist.</param>
     public void Put(byte[] key, ReadOnlySpan<byte> value, bool isNew = false)
     {
         Batch.Put(key, value);
@@ -53,7 +60,8 @@ internal sealed class Staging(Database database) : IDisposable
     }
 
     /// <summary>
-    /// For a key that is put once and not read. RocksDB inserts adjacent keys faster if they follow each other.
+    /// Defers the put of a key that is written once and not read back. This groups adjacent keys, which RocksDB inserts
+    /// faster.
     /// </summary>
     public void PutLater(byte[] key, byte[] value)
     {
@@ -82,11 +90,12 @@ internal sealed class Staging(Database database) : IDisposable
         entry.Length = null;
         if (entry.IsNew)
         {
-            _entries.Remove(entry); // So that the scans of a batch do not pass each former holder of a lock.
+            // Forget a key that existed only in this batch, so that scans need not skip each former holder of a lock.
+            _entries.Remove(entry);
         }
     }
 
-    /// <summary>A copy of what stands under a key, staged or written; null when nothing does.</summary>
+    /// <summary>Returns a copy of a key's staged or stored value; null if the key does not exist.</summary>
     public byte[]? Get(byte[] key)
     {
         if (_entries.TryGetValue(new Entry(key), out var entry))
@@ -103,14 +112,18 @@ internal sealed class Staging(Database database) : IDisposable
         return EndOfDeleted(_deleted, key) is null ? database.Get(database.NewestReads, key) : null;
     }
 
-    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
+    /// <summary>
+    /// Copies a key's value. Returns false if it is missing, or its length differs from the destination's.
+    /// </summary>
     public bool TryCopy(byte[] key, Span<byte> destination) => _entries.TryGetValue(new Entry(key), out var entry)
         ? entry.Length == destination.Length && ValueOf(entry).TryCopyTo(destination)
         : database.TryCopy(database.NewestReads, key, destination);
 
-    /// <summary>Walks over what is staged and what is written, up to an end; nothing may be staged meanwhile.</summary>
-    /// <param name="written">Disposed with the result. It has the same end.</param>
-    /// <param name="keepsRows"><see cref="Get"/> may ask for the rows in the same order.</param>
+    /// <summary>
+    /// Returns a cursor that merges staged and stored rows up to an end. Nothing may be staged while it is in use.
+    /// </summary>
+    /// <param name="written">A cursor over the stored rows, with the same end. It is disposed with the result.</param>
+    /// <param name="keepsRows">Whether to cache the rows, for calls of <see cref="Get"/> in the same order.</param>
     public IForwardCursor Merge(IForwardCursor written, byte[] end, bool keepsRows = false)
     {
         var cursor = new MergedCursor(this, written, end);
@@ -187,10 +200,10 @@ internal sealed class Staging(Database database) : IDisposable
     {
         public byte[] Key => key;
 
-        /// <summary>The database does not have the key.</summary>
+        /// <summary>Whether the key exists only in the batch, not in the database.</summary>
         public bool IsNew { get; init; }
 
-        /// <summary>Of the value in the batch.</summary>
+        /// <summary>The offset of the value in the batch.</summary>
         public long Offset { get; set; }
 
         /// <summary>Null for a deleted key.</summary>
@@ -204,7 +217,9 @@ internal sealed class Staging(Database database) : IDisposable
         private bool _hasStaged;
         private bool _hasWritten;
 
-        /// <summary>The staged key compared with the written one, which is current only if lower.</summary>
+        /// <summary>
+        /// The result of comparing the staged key with the stored key. The staged row is current unless it is positive.
+        /// </summary>
         private int _order;
 
         public ReadOnlySpan<byte> Key => _order <= 0 ? _staged.Current.Key : written.Key;

@@ -3,16 +3,16 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Finds the large values of a scan, which lie in the order of its rows. A step costs less than a lookup, and a seek
-/// costs more, because it reads a block of every level.
+/// Fetches a scan's large values, which are stored in the same order as its rows. Advancing an iterator is cheaper than
+/// a point lookup, but seeking costs more, because it reads a block from every level.
 /// </summary>
 /// <param name="isWalk">
-/// The scan reads nearly all versions, so a gap is an exception. Otherwise the first gap ends the use of the cursor:
-/// each old version in it would be decompressed in vain.
+/// Whether the scan reads nearly all versions, so that it rarely skips a value. Other scans switch to point lookups at
+/// the first gap, to avoid decompressing old versions that they do not need.
 /// </param>
 internal sealed class ValueCursor(Moment moment, KeyRange range, bool isWalk) : IDisposable
 {
-    /// <summary>Deleted values are a gap too.</summary>
+    /// <summary>The iterator's skip limit, so that a run of deleted values also counts as a gap.</summary>
     private const int SkipsMax = 8;
 
     private readonly int _stepsMax = isWalk ? 4 : 1;
@@ -22,10 +22,10 @@ internal sealed class ValueCursor(Moment moment, KeyRange range, bool isWalk) : 
     private bool _isAtKey;
     private bool _isOver;
 
-    /// <returns>A cursor at the value; null if the caller is to look it up.</returns>
+    /// <returns>An iterator positioned at the value; null if the caller must use a point lookup.</returns>
     public Iterator? MoveTo(ReadOnlySpan<byte> stored)
     {
-        // Many scans read only one value.
+        // Open no iterator for the first value, because many scans read only one.
         var isFirst = !_hasMoved;
         _hasMoved = true;
         if (isFirst || _isOver)

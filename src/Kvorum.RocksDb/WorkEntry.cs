@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>The entry of compaction's work list at which an iterator stands.</summary>
+/// <summary>Operates on the entry of compaction's work list at an iterator's position.</summary>
 internal static class WorkEntry
 {
-    /// <summary>The size of what the entry drops.</summary>
+    /// <summary>The accounted size of the rows that the entry drops.</summary>
     public static long Bytes(Database database, Iterator entry, nint reads)
     {
         var kind = (Obsolete)entry.Key[^1];

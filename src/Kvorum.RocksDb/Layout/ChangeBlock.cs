@@ -4,10 +4,12 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A row of <see cref="Table.Changes"/>: which keys changed, by rising revision.</summary>
+/// <summary>Encodes a value of <see cref="Table.Changes"/>: a list of changed keys in revision order.</summary>
 internal static class ChangeBlock
 {
-    /// <summary>Main revision, sub revision with its sign bit set for a deletion, and the key's length.</summary>
+    /// <summary>
+    /// An entry's header holds the main revision, the sub revision (sign bit set for a delete) and the key's length.
+    /// </summary>
     private const int HeaderBytes = sizeof(long) + sizeof(int) + sizeof(ushort);
 
     public static void Append(ArrayBufferWriter<byte> block, ReadOnlySpan<byte> key, Revision revision, bool isDelete)
@@ -21,7 +23,7 @@ internal static class ChangeBlock
     }
 
     /// <summary>Takes the first change off a block that is not empty.</summary>
-    /// <returns>Its key.</returns>
+    /// <returns>The changed key.</returns>
     public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out Revision revision, out bool isDelete)
     {
         var sub = BinaryPrimitives.ReadInt32LittleEndian(block[8..]);

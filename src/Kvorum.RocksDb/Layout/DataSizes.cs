@@ -11,11 +11,13 @@ internal readonly record struct DataSizes(long Live, long History)
 
     public long Total => Live + History;
 
-    /// <summary>What a stored row counts. The last delta of a list stands for the whole list.</summary>
+    /// <summary>
+    /// The accounted size of a stored row. A list's last delta counts as the size of the entire list.
+    /// </summary>
     public static long Of(int keyLength, ReadOnlySpan<byte> row) =>
         RowOverheadBytes + keyLength + Rows.ValueLength(row);
 
-    /// <exception cref="EngineCorruptException">The record has another length.</exception>
+    /// <exception cref="EngineCorruptException">The record has the wrong length.</exception>
     public static DataSizes Decode(ReadOnlySpan<byte> bytes, string path) => bytes.Length == Bytes
         ? new(BinaryPrimitives.ReadInt64LittleEndian(bytes), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]))
         : throw new EngineCorruptException($"{path}: expected {Bytes} bytes of data sizes, found {bytes.Length}.");

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Whose rows stand in an engine's directory.</summary>
+/// <summary>The cluster and node that own an engine's directory.</summary>
 public readonly record struct EngineIdentity(ulong ClusterId, ulong Node)
 {
     internal byte[] Encode()
@@ -13,7 +13,7 @@ public readonly record struct EngineIdentity(ulong ClusterId, ulong Node)
         return bytes;
     }
 
-    /// <exception cref="IOException">The directory is another node's; the message names both.</exception>
+    /// <exception cref="IOException">The directory belongs to another node. The message names both nodes.</exception>
     internal void Demand(ReadOnlySpan<byte> stored, string path)
     {
         var found = new EngineIdentity(

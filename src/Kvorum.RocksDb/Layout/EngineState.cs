@@ -4,9 +4,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>What one publish made true, written in the same batch as its rows.</summary>
-/// <param name="Generation">Rows under other generations do not count: a snapshot was loaded in their place.</param>
-/// <param name="SupersededFrom">No entry of the compaction's work list stands before this revision.</param>
+/// <summary>The engine's metadata as of one publish, written in the same batch as its rows.</summary>
+/// <param name="Generation">The prefix of the valid rows' keys. Loading a snapshot starts a new generation.</param>
+/// <param name="SupersededFrom">A lower bound of the revisions in compaction's work list.</param>
 internal readonly record struct EngineState(
     uint Generation, LogIndex Applied, long Revision, long Compacted, long KeyCount, long SupersededFrom)
 {

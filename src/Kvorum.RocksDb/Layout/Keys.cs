@@ -3,25 +3,27 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>What stands under which kind of key.</summary>
+/// <summary>The logical tables of the database. Each is a key prefix.</summary>
 internal enum Table : byte
 {
-    /// <summary>Key → its newest row; nothing when it was deleted last.</summary>
+    /// <summary>Maps each live key to its newest row.</summary>
     Newest = 1,
 
-    /// <summary>Key and revision → a row that is not the newest, or a tombstone.</summary>
+    /// <summary>Maps a key and revision to an older row or a tombstone.</summary>
     History = 2,
 
-    /// <summary>Revision from which on a row of the history is needed no more → which row: for compaction.</summary>
+    /// <summary>
+    /// Compaction's work list. It maps the revision at which a history row becomes obsolete to that row's key.
+    /// </summary>
     Superseded = 3,
 
-    /// <summary>A revision → the <see cref="ChangeBlock"/> that ends there.</summary>
+    /// <summary>Maps a revision to the <see cref="ChangeBlock"/> that ends there.</summary>
     Changes = 4,
 
-    /// <summary>The first of the tables for records; one each.</summary>
+    /// <summary>The first of the record tables. There is one per <see cref="RecordTable"/>.</summary>
     Records = 16,
 
-    /// <summary>Key and revision → a large value. It comes last, so that no other scan runs into it.</summary>
+    /// <summary>Maps a key and revision to a large value. It sorts last, so that no other scan runs into it.</summary>
     Values = 64,
 }
 
@@ -30,23 +32,26 @@ internal enum Obsolete : byte
 {
     Row = 0,
 
-    /// <summary>Distinct from a row superseded in the revision after it.</summary>
+    /// <summary>
+    /// A tombstone. Its own kind keeps its entry distinct from that of a row superseded in the next revision.
+    /// </summary>
     Tombstone = 1,
 
     /// <summary>A whole value and its deltas. The entry holds the first and last history key.</summary>
     Chain = 2,
 
-    /// <summary>Added to one of the others from cluster version 5 on: the entry ends with the row's size.</summary>
+    /// <summary>A flag, from cluster version 5 on: the entry ends with the row's size.</summary>
     Sized = 4,
 }
 
 /// <summary>
-/// Keys as they are stored (docs/formats.md, "Engine on RocksDB"): generation, table, and what orders the rows inside.
+/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"): the generation, the table, and the sort key within the
+/// table.
 /// </summary>
-/// <remarks>Everything in one column family, so that every flush is one moment; why: DESIGN.md.</remarks>
+/// <remarks>All tables share one column family, so that every flush stores a consistent state. See DESIGN.md.</remarks>
 internal static class Keys
 {
-    /// <summary>Bytes of generation and table.</summary>
+    /// <summary>The size of the generation and table prefix.</summary>
     public const int PrefixBytes = 5;
 
     /// <summary>Bytes of a revision in a key.</summary>
@@ -54,16 +59,16 @@ internal static class Keys
 
     private const int SupersededBytes = PrefixBytes + RevisionBytes + 1;
 
-    /// <summary>Generation 0 has no rows. Here stands which generation counts, and where it is.</summary>
+    /// <summary>The key of the <see cref="EngineState"/>. It lies in generation 0, which has no rows.</summary>
     public static ReadOnlySpan<byte> State => [0, 0, 0, 0, (byte)'s'];
 
-    /// <summary>Beside it: whose rows these are.</summary>
+    /// <summary>The key of the <see cref="EngineIdentity"/>.</summary>
     public static ReadOnlySpan<byte> Identity => [0, 0, 0, 0, (byte)'i'];
 
-    /// <summary>From cluster version 5 on: the <see cref="DataSizes"/>.</summary>
+    /// <summary>The key of the <see cref="DataSizes"/>, which are stored from cluster version 5 on.</summary>
     public static ReadOnlySpan<byte> Sizes => [0, 0, 0, 0, (byte)'b'];
 
-    /// <summary>The first key of a generation; that of the next one ends it.</summary>
+    /// <summary>The first key of a generation, which is also the exclusive end of the previous one.</summary>
     public static byte[] Generation(uint generation)
     {
         var key = new byte[4];
@@ -98,8 +103,8 @@ internal static class Keys
         [.. history[..(PrefixBytes - 1)], (byte)Table.Values, .. history[PrefixBytes..]];
 
     /// <summary>
-    /// Where the history of a key begins, with room behind it. A zero byte is stored as 0 and 255, and the key ends
-    /// with two zeros: so keys keep their order whatever follows them.
+    /// Encodes the prefix of a key's history rows, optionally with spare bytes at the end. A zero byte is escaped as
+    /// 0x00 0xFF and the key ends with two zeros, so that no suffix can change the order of keys.
     /// </summary>
     public static byte[] HistoryStart(uint generation, ReadOnlySpan<byte> key, int room = 0)
     {
@@ -125,9 +130,9 @@ internal static class Keys
         return escaped.Length - escaped.Count((byte)0);
     }
 
-    /// <summary>Takes the row's key out of a history key.</summary>
-    /// <param name="buffer">Receives it; at least as long as <see cref="HistoryKeyLength"/>.</param>
-    /// <returns>Its length.</returns>
+    /// <summary>Decodes the row's key from a history key.</summary>
+    /// <param name="buffer">Receives the key. It must be at least as long as <see cref="HistoryKeyLength"/>.</param>
+    /// <returns>The key's length.</returns>
     public static int ReadHistory(ReadOnlySpan<byte> stored, Span<byte> buffer)
     {
         var escaped = stored[PrefixBytes..^(RevisionBytes + 2)];
@@ -152,7 +157,9 @@ internal static class Keys
 
     public static Revision RevisionOfHistory(ReadOnlySpan<byte> stored) => ReadRevision(stored[^RevisionBytes..]);
 
-    /// <summary>The stored keys of a range in one table, up to an excluded end that is not before the start.</summary>
+    /// <summary>
+    /// Returns the stored bounds of a range in one table. The end is exclusive, and never before the start.
+    /// </summary>
     public static (byte[] Start, byte[] End) Bounds(uint generation, Table table, in KeyRange range)
     {
         var start = Bound(generation, table, range.Start);

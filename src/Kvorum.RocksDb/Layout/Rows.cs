@@ -3,30 +3,32 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Rows as they are stored: numbers in little-endian order, then the value.</summary>
+/// <summary>Encodes and decodes stored rows: a little-endian header, followed by the value.</summary>
 internal static class Rows
 {
-    /// <summary>Revision, creation, version and lease.</summary>
+    /// <summary>The size of the header: main and sub revision, create revision, version and lease.</summary>
     public const int HeaderBytes = 8 + 4 + 8 + 8 + 8;
 
-    /// <summary>In the history the revision stands first that superseded the row.</summary>
+    /// <summary>The header size of a history row, which starts with the revision that superseded it.</summary>
     public const int HistoryHeaderBytes = 8 + HeaderBytes;
 
-    /// <summary>In that place for a tombstone: it may never be superseded.</summary>
+    /// <summary>Stored as the superseding revision of a tombstone, which might never be superseded.</summary>
     public const long Tombstone = -1;
 
     /// <summary>From cluster version 5, a longer value is stored in <see cref="Table.Values"/>.</summary>
     public const int InlineBytesMax = 1_024;
 
-    /// <summary>No value follows the header. It is the sign bit of the sub revision.</summary>
+    /// <summary>
+    /// Marks a row whose value is a delta or is stored separately. It is the sign bit of the sub revision.
+    /// </summary>
     private const byte IndirectFlag = 0x80;
 
     private const int IndirectFlagOffset = 11;
     private const int SeparateBytes = HeaderBytes + sizeof(int);
     private const int DeltaHeaderBytes = HeaderBytes + Keys.RevisionBytes;
 
-    /// <summary>Writes a row into a buffer that is made longer when it must.</summary>
-    /// <returns>Its bytes.</returns>
+    /// <summary>Encodes a row into the buffer, which grows if necessary.</summary>
+    /// <returns>The encoded row.</returns>
     public static ReadOnlySpan<byte> Write(ref byte[] buffer, in RowHeader header, ReadOnlySpan<byte> value)
     {
         var bytes = Room(ref buffer, HeaderBytes + value.Length);
@@ -70,7 +72,7 @@ internal static class Rows
     /// <summary>The revision of the whole value that a delta builds on; for any other row, its own.</summary>
     public static Revision ChainStart(ReadOnlySpan<byte> row) => ReadRevision(IsDelta(row) ? row[HeaderBytes..] : row);
 
-    /// <summary>A row's bytes as they stand in the history.</summary>
+    /// <summary>Encodes a row for the history table.</summary>
     /// <param name="since">Main revision of the row that superseded it, or <see cref="Tombstone"/>.</param>
     public static ReadOnlySpan<byte> WriteHistory(ref byte[] buffer, long since, ReadOnlySpan<byte> row)
     {

@@ -1,14 +1,16 @@
 namespace Kvorum.RocksDb;
 
-/// <summary>Changes that are written together, without being read before.</summary>
+/// <summary>A RocksDB write batch. Its changes are applied atomically, and cannot be looked up before that.</summary>
 internal sealed unsafe class Batch : IDisposable
 {
-    /// <summary>A batch keeps its memory when it is cleared, so a larger one is replaced.</summary>
+    /// <summary>
+    /// A batch larger than this is recreated when it is cleared, because clearing does not free its memory.
+    /// </summary>
     private const long KeptBytesMax = 16 << 20;
 
     public nint Handle { get; private set; } = Native.rocksdb_writebatch_create();
 
-    /// <summary>Of its encoding, which ends with the value that was put last.</summary>
+    /// <summary>The length of the encoded batch. Right after a put, the encoding ends with that put's value.</summary>
     public long Length
     {
         get
@@ -52,7 +54,7 @@ internal sealed unsafe class Batch : IDisposable
         IsEmpty = false;
     }
 
-    /// <summary>A part of its encoding, valid until the next change.</summary>
+    /// <summary>Returns part of the encoded batch, valid until the next change.</summary>
     public ReadOnlySpan<byte> Slice(long offset, int length)
     {
         nuint all;

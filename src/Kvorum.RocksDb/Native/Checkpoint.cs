@@ -5,7 +5,10 @@ namespace Kvorum.RocksDb;
 /// <summary>A copy of a database that shares its tables as hard links, where the file system has them.</summary>
 internal static unsafe partial class Checkpoint
 {
-    /// <summary>Flushes first. Any thread; writes go on, and each is in the copy whole or not at all.</summary>
+    /// <summary>
+    /// Flushes the database and creates the checkpoint, on any thread. Each concurrent write is included completely or
+    /// not at all.
+    /// </summary>
     /// <param name="path">A directory that does not exist. RocksDB builds it under this name plus ".tmp".</param>
     public static void Create(Database database, string path)
     {

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// What damage was found while the engine ran, in its directory: opened again it would serve until somebody reads the
-/// same block once more.
+/// A marker file in the engine's directory that records detected corruption. Without it, a restarted engine would serve
+/// requests until the corrupt block is read again.
 /// </summary>
 internal static class DamageNote
 {
@@ -18,11 +18,11 @@ internal static class DamageNote
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The disk is what is broken. The damage itself is told all the same, and found again.
+            // The disk itself is failing. The corruption is still reported, and will be detected again.
         }
     }
 
-    /// <exception cref="EngineCorruptException">There is a note; the message is what was said then.</exception>
+    /// <exception cref="EngineCorruptException">The marker exists. The message repeats the recorded error.</exception>
     public static void Refuse(string path)
     {
         var note = Path.Combine(path, Name);

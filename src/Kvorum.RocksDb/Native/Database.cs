@@ -3,7 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// An open database. The engine and every moment that views may look at hold it; the last one to let go closes it.
+/// An open, reference-counted RocksDB database. The engine and each published state hold a reference, and the last
+/// release closes it.
 /// </summary>
 internal sealed unsafe class Database
 {
@@ -22,7 +23,7 @@ internal sealed unsafe class Database
     {
         _path = path;
 
-        // Opening may start a merge, before the engine knows how much room it has.
+        // Keep the saved compression, because opening may start a RocksDB compaction before the free space is known.
         var wasFast = options.IsCompressed && SavedOptions.Find(path, LastLevelOption) == Lz4;
         _options = new NativeOptions(options);
         if (wasFast)
@@ -35,7 +36,7 @@ internal sealed unsafe class Database
         if (wasFast)
         {
             IsLastLevelFast = true;
-            _options.CompressLastLevel(isZstandard: true); // For the tables of a loaded snapshot.
+            _options.CompressLastLevel(isZstandard: true); // The SST files of a loaded snapshot still use Zstandard.
         }
 
         if (error != null)
@@ -48,7 +49,7 @@ internal sealed unsafe class Database
         _flushOptions = Native.rocksdb_flushoptions_create();
         _writeOptions = Native.rocksdb_writeoptions_create();
 
-        // The Raft log is the log: what is not in a file yet is applied again from there.
+        // RocksDB's WAL is unnecessary, because unflushed writes are replayed from the Raft log.
         Native.rocksdb_writeoptions_disable_WAL(_writeOptions, 1);
     }
 
@@ -59,7 +60,7 @@ internal sealed unsafe class Database
     /// <summary>Read options that see everything written.</summary>
     public nint NewestReads { get; }
 
-    /// <summary>Hears of stored bytes that turned out damaged, on the thread that wanted them.</summary>
+    /// <summary>Called when corruption is detected, on the thread that detected it.</summary>
     public Action<EngineCorruptException>? Damaged { get; set; }
 
     /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
@@ -67,7 +68,7 @@ internal sealed unsafe class Database
 
     public int Holders => Volatile.Read(ref _holders);
 
-    /// <summary>RocksDB no longer touches the directory.</summary>
+    /// <summary>Whether the database is closed, so that RocksDB no longer accesses the directory.</summary>
     public bool IsClosed => _isClosed;
 
     public void Hold() => Interlocked.Increment(ref _holders);
@@ -95,7 +96,7 @@ internal sealed unsafe class Database
         batch.Clear();
     }
 
-    /// <summary>Everything written before the call is in synced files after it. Any thread.</summary>
+    /// <summary>Makes all earlier writes durable in SST files. Thread-safe.</summary>
     public void Flush()
     {
         byte* error = null;
@@ -106,7 +107,8 @@ internal sealed unsafe class Database
     /// <summary>Flushes, and merges every file into the last level. Any thread.</summary>
     public void MergeAll()
     {
-        // Otherwise a file that overlaps no other would only be moved there, with its markers.
+        // Force a rewrite. Otherwise a file that overlaps no other would move to the last level with its deletion
+        // markers.
         const byte rewritesOldFilesOfLastLevel = 3;
         var options = Native.rocksdb_compactoptions_create();
         Native.rocksdb_compactoptions_set_bottommost_level_compaction(options, rewritesOldFilesOfLastLevel);
@@ -114,8 +116,10 @@ internal sealed unsafe class Database
         Native.rocksdb_compactoptions_destroy(options);
     }
 
-    /// <summary>Applies to the last level's files that are written from now on. Writes to the disk.</summary>
-    /// <param name="isZstandard">Otherwise LZ4, like the other levels.</param>
+    /// <summary>
+    /// Sets the compression of the last level's future files. RocksDB writes the changed options to disk.
+    /// </summary>
+    /// <param name="isZstandard">True for Zstandard; false for LZ4, as on the other levels.</param>
     public void CompressLastLevel(bool isZstandard)
     {
         byte* error = null;
@@ -126,7 +130,7 @@ internal sealed unsafe class Database
         IsLastLevelFast = !isZstandard;
     }
 
-    /// <summary>A copy of what stands under a key; null when nothing does.</summary>
+    /// <summary>Returns a copy of a key's value; null if the key does not exist.</summary>
     public byte[]? Get(nint readOptions, ReadOnlySpan<byte> key)
     {
         if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
@@ -139,7 +143,9 @@ internal sealed unsafe class Database
         return copy;
     }
 
-    /// <summary>False unless the key has exactly as many bytes as the destination.</summary>
+    /// <summary>
+    /// Copies a key's value. Returns false if it is missing, or its length differs from the destination's.
+    /// </summary>
     public bool TryCopy(nint readOptions, ReadOnlySpan<byte> key, Span<byte> destination)
     {
         if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
@@ -152,11 +158,11 @@ internal sealed unsafe class Database
         return isCopied;
     }
 
-    /// <summary>Walks over everything written from a start to an excluded end.</summary>
+    /// <summary>Creates an iterator over the latest data in [start, end).</summary>
     public Iterator Iterate(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => new(this, snapshot: 0, start, end);
 
     /// <exception cref="EngineCorruptException">Stored bytes are damaged; the message names the file.</exception>
-    /// <exception cref="IOException">Anything else: what is on disk is then unknown.</exception>
+    /// <exception cref="IOException">Any other failure. The state on disk is then unknown.</exception>
     public void Check(byte* error)
     {
         try
@@ -171,13 +177,14 @@ internal sealed unsafe class Database
         }
         catch (IOException e) when (e.Message.Contains("Input/output error", StringComparison.Ordinal))
         {
-            Damaged?.Invoke(new EngineCorruptException(e.Message)); // No note: the device may recover.
+            Damaged?.Invoke(new EngineCorruptException(e.Message)); // Write no marker, because the device may recover.
             throw;
         }
     }
 
     /// <summary>
-    /// A failed flush or compaction makes RocksDB read-only, and only the next write says so: an empty one asks.
+    /// Reports a failed background flush or compaction. RocksDB becomes read-only after one, but returns the error only
+    /// to the next write, so this issues an empty write.
     /// </summary>
     public void ReportBackgroundError()
     {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Walks forward over stored keys. One thread.</summary>
+/// <summary>Iterates forward over stored keys. Not thread-safe.</summary>
 internal interface IForwardCursor : IDisposable
 {
     /// <summary>Valid until the cursor moves.</summary>
@@ -18,8 +18,8 @@ internal interface IForwardCursor : IDisposable
 }
 
 /// <summary>
-/// RocksDB's iterator. It always has bounds: without them, a move passes every deletion marker up to the next key, in
-/// any table.
+/// Wraps a RocksDB iterator. It always has bounds, because otherwise a move would step over every deletion marker up to
+/// the next live key, even in another table.
 /// </summary>
 internal sealed unsafe class Iterator : IForwardCursor
 {
@@ -28,17 +28,19 @@ internal sealed unsafe class Iterator : IForwardCursor
     private readonly Database _database;
     private readonly nint _options;
 
-    /// <summary>RocksDB keeps pointers to the bounds.</summary>
+    /// <summary>The bounds, copied to native memory because RocksDB keeps pointers to them.</summary>
     private readonly byte* _bounds;
 
     private nint _handle;
     private byte* _key;
     private int _keyLength;
 
-    /// <param name="snapshot">0 for everything that was written.</param>
-    /// <param name="end">Excluded.</param>
-    /// <param name="skipsMax">A move gives up after so many markers and old versions; null for no limit.</param>
-    /// <param name="isWalk">It reads everything, so it reads ahead and leaves the cache to others.</param>
+    /// <param name="snapshot">The snapshot to read; 0 for the latest data.</param>
+    /// <param name="end">The exclusive upper bound.</param>
+    /// <param name="skipsMax">
+    /// A move stops after skipping this many deletion markers and old versions; null for no limit.
+    /// </param>
+    /// <param name="isWalk">Whether this is a full scan, which reads ahead and does not fill the block cache.</param>
     public Iterator(
         Database database, nint snapshot, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, int? skipsMax = null,
         bool isWalk = false)
@@ -77,7 +79,7 @@ internal sealed unsafe class Iterator : IForwardCursor
         }
     }
 
-    /// <summary>The last move returned false because of its limit, and there may be more keys.</summary>
+    /// <summary>Whether the last move returned false because of the skip limit, so there may be more keys.</summary>
     public bool HasGivenUp { get; private set; }
 
     public bool Seek(ReadOnlySpan<byte> key)
@@ -124,7 +126,9 @@ internal sealed unsafe class Iterator : IForwardCursor
         }
     }
 
-    /// <summary>A walk also ends when a block cannot be read: that must not look like the end of the data.</summary>
+    /// <summary>
+    /// Whether the iterator is valid. A read error throws, so that it is not mistaken for the end of the data.
+    /// </summary>
     private bool IsAtKey()
     {
         if (Native.rocksdb_iter_valid(_handle) != 0)

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The calls of RocksDB's C interface that the engine needs: those of version 7 that later ones still have. Handles are
-/// plain numbers here; who owns them is said where they are kept.
+/// Imports of RocksDB's C API, limited to functions that exist in version 7 and later. Handles are raw pointers, owned
+/// by the classes that store them.
 /// </summary>
 internal static unsafe partial class Native
 {

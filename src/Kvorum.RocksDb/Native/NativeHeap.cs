@@ -8,10 +8,11 @@ internal static unsafe class NativeHeap
     private static readonly TimeSpan TrimInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Keeps glibc's default of 128 KiB, which it otherwise raises with each large block freed (mallopt(3)). Large
-    /// cached blocks would then fragment the per-thread heaps, and memory would keep growing beyond the cache's size.
+    /// Fixes glibc's mmap threshold at its default of 128 KiB. glibc otherwise raises it as large blocks are freed
+    /// (mallopt(3)), after which large cached blocks fragment the per-thread heaps and memory grows beyond the cache's
+    /// size.
     /// </summary>
-    /// <remarks>It is a setting of the whole process, so the program must ask for it.</remarks>
+    /// <remarks>The setting affects the entire process, so the application must opt in.</remarks>
     public static void PinMmapThreshold()
     {
         const int MmapThreshold = -3;

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Options of a database as RocksDB keeps them. To be freed after the database is closed.</summary>
+/// <summary>A database's native RocksDB options. Free them after the database is closed.</summary>
 internal sealed partial class NativeOptions
 {
     private const int Lz4 = 4;
@@ -25,7 +25,7 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_write_buffer_size(Handle, (nuint)options.WriteBufferBytes);
         rocksdb_options_set_max_write_buffer_number(Handle, options.WriteBuffersMax);
 
-        // A merge of level 0 rewrites the level below it, so small write buffers are merged in larger numbers.
+        // Each level-0 compaction rewrites the level below, so wait for more files when the write buffers are small.
         var merged = (int)Math.Clamp(MergedBytesGoal / options.WriteBufferBytes, 4, 16);
         rocksdb_options_set_level0_file_num_compaction_trigger(Handle, merged);
         rocksdb_options_set_level0_slowdown_writes_trigger(Handle, merged + 16);
@@ -40,14 +40,15 @@ internal sealed partial class NativeOptions
             CompressLastLevel(isZstandard: true);
         }
 
-        rocksdb_options_set_bytes_per_sync(Handle, 1 << 20); // No long stall at the end of a file.
+        // Sync incrementally, to avoid a long stall at the end of a file.
+        rocksdb_options_set_bytes_per_sync(Handle, 1 << 20);
         rocksdb_options_set_info_log_level(Handle, WarningsOnly);
         rocksdb_options_set_keep_log_file_num(Handle, 3);
         rocksdb_options_set_max_log_file_size(Handle, 4 << 20);
         rocksdb_options_set_stats_dump_period_sec(Handle, 0);
 
-        // A filter or index larger than a cache shard is read from its file at every lookup. So new files have them in
-        // partitions, and shards take at least 16 MiB for files that have them whole.
+        // A filter or index larger than a cache shard would be reread at every lookup. New files therefore partition
+        // them, and shards have at least 16 MiB for older, unpartitioned files.
         var cache = rocksdb_lru_cache_options_create();
         rocksdb_lru_cache_options_set_capacity(cache, (nuint)options.BlockCacheBytes);
         rocksdb_lru_cache_options_set_num_shard_bits(cache, (int)Math.Min(6, long.Log2(options.BlockCacheBytes >> 24)));
@@ -58,12 +59,13 @@ internal sealed partial class NativeOptions
         rocksdb_block_based_options_set_index_type(_table, TwoLevelIndex);
         rocksdb_block_based_options_set_partition_filters(_table, 1);
         rocksdb_block_based_options_set_block_cache(_table, _cache);
-        rocksdb_block_based_options_set_cache_index_and_filter_blocks(_table, 1); // So that the cache bounds them, too.
+        // Count indexes and filters against the cache's size.
+        rocksdb_block_based_options_set_cache_index_and_filter_blocks(_table, 1);
         rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(_table, 1);
         rocksdb_block_based_options_set_format_version(_table, TableFormat);
         if (options.FilterBitsPerKey > 0)
         {
-            // The table takes the filter over.
+            // The table options take ownership of the filter policy.
             rocksdb_block_based_options_set_filter_policy(
                 _table, rocksdb_filterpolicy_create_bloom_full(options.FilterBitsPerKey));
         }
@@ -74,7 +76,9 @@ internal sealed partial class NativeOptions
 
     public nint Handle { get; }
 
-    /// <summary>An open database has a copy of these options, which this does not change.</summary>
+    /// <summary>
+    /// Sets the last level's compression. An open database is unaffected, because it has copied the options.
+    /// </summary>
     public void CompressLastLevel(bool isZstandard)
     {
         rocksdb_options_set_bottommost_compression(Handle, isZstandard ? Zstd : Lz4);
@@ -90,11 +94,12 @@ internal sealed partial class NativeOptions
     }
 
     /// <summary>
-    /// A filter saves searching the buffers for keys that are in files. And each table remembers where its last key was
-    /// inserted, because most of a batch's keys follow each other within their tables.
+    /// Enables a memtable bloom filter, which avoids searching memtables for keys that are only in files. Also enables
+    /// an insert hint per logical table, because most of a batch's keys are sequential within their tables.
     /// </summary>
     /// <remarks>
-    /// Before RocksDB 9.2, such a hint corrupts a range delete (rocksdb#12558). Ours have keys shorter than the prefix.
+    /// Before RocksDB 9.2, insert hints corrupt range deletes (rocksdb#12558). This engine's range deletes are safe,
+    /// because their keys are shorter than the hint's prefix.
     /// </remarks>
     private unsafe void TuneWriteBuffers()
     {

@@ -5,7 +5,7 @@ namespace Kvorum.RocksDb;
 /// <summary>Finds the RocksDB library: the one that comes with the program, else the system's.</summary>
 public static class RocksLibrary
 {
-    /// <summary>What the imports of <see cref="Native"/> ask for.</summary>
+    /// <summary>The library name in the imports of <see cref="Native"/>.</summary>
     internal const string Name = "rocksdb";
 
     private const int MajorMin = 7;
@@ -30,7 +30,7 @@ public static class RocksLibrary
         : "The RocksDB library is missing. Put librocksdb.so, which is published with kvorum, beside the program, or "
             + "install the system's, version 7.8 or later (Debian 12: apt-get install librocksdb7.8).";
 
-    /// <exception cref="RocksMissingException">It is not installed.</exception>
+    /// <exception cref="RocksMissingException">No usable RocksDB library is installed.</exception>
     internal static void Demand()
     {
         if (Missing is { } reason)
@@ -69,7 +69,9 @@ public static class RocksLibrary
         return 0;
     }
 
-    /// <summary>The package's names first; distributions name the file by its version.</summary>
+    /// <summary>
+    /// The library names to try: first the bundled one, then the versioned names of Linux distributions.
+    /// </summary>
     private static IEnumerable<string> Names()
     {
         yield return RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal)

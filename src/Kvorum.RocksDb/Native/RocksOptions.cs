@@ -4,26 +4,27 @@ namespace Kvorum.RocksDb;
 
 /// <summary>How much memory and how many files a <see cref="RocksEngine"/> may take.</summary>
 /// <remarks>
-/// Memory is about the block cache, the write buffers and what the allocator adds. All of it can be changed from one
-/// start to the next. Under a memory limit the default cache is at most 1/12 of it, the default write buffer 1/48.
+/// Memory use is roughly the block cache plus the write buffers plus allocator overhead. Every option may change
+/// between restarts. Under a memory limit, the default cache is at most 1/12 of it, and the default write buffer 1/48.
 /// </remarks>
 public sealed record RocksOptions
 {
     /// <summary>Bytes of the cache for blocks of files, indexes and filters included. Default 256 MiB.</summary>
     public long BlockCacheBytes { get; init; } = Math.Min(256L << 20, MemoryBytes / 12);
 
-    /// <summary>Bytes of new rows gathered in memory before they become a file. Default 64 MiB.</summary>
+    /// <summary>The size of one write buffer (memtable), in bytes. Default 64 MiB.</summary>
     /// <remarks>
-    /// It is also about what a node that was killed applies again from its log. Smaller: less to apply, more merging.
+    /// This is also roughly how much a node replays from its log after a crash. A smaller buffer shortens the replay,
+    /// but causes more RocksDB compaction.
     /// </remarks>
     public long WriteBufferBytes { get; init; } = Math.Min(64L << 20, MemoryBytes / 48);
 
-    /// <summary>The most write buffers, those that are being written to files included. Default 3.</summary>
+    /// <summary>The maximum number of write buffers, including those being flushed. Default 3.</summary>
     public int WriteBuffersMax { get; init; } = 3;
 
     /// <summary>
-    /// Bits of a bloom filter per key, so that a key that is not there costs no read: 10 let one in a hundred through.
-    /// Default 10; 0 for no filter.
+    /// The bloom filter's bits per key. The filter avoids disk reads for missing keys, with about 1% false positives at
+    /// 10 bits. Default 10; 0 for no filter.
     /// </summary>
     public int FilterBitsPerKey { get; init; } = 10;
 
@@ -36,10 +37,12 @@ public sealed record RocksOptions
     /// <summary>Whether blocks are compressed (LZ4, and Zstandard when space gets short). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
 
-    /// <summary>Above this size, the space of compacted history is freed at once. Default: no such size.</summary>
+    /// <summary>
+    /// Above this size, the disk space of compacted history is reclaimed at once. By default there is no threshold.
+    /// </summary>
     public long ReclaimAboveBytes { get; init; } = long.MaxValue;
 
-    /// <summary>Disables automatic merges, as for a database that is only verified.</summary>
+    /// <summary>Disables RocksDB's automatic compactions, as for a database that is only verified.</summary>
     internal bool IsFrozen { get; init; }
 
     private static long MemoryBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;

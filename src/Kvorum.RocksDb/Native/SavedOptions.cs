@@ -16,7 +16,7 @@ internal static class SavedOptions
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return null; // RocksDB needs no old file of options, and writes a new one.
+            return null; // RocksDB does not need the old options file, and writes a new one.
         }
     }
 }

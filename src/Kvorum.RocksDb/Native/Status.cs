@@ -3,14 +3,14 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>What RocksDB says about a call that failed: text, or nothing.</summary>
+/// <summary>Converts RocksDB's error strings to exceptions.</summary>
 internal static unsafe class Status
 {
     private const string WithoutPeers = "Without peers or a backup, use 'kvorum snapshot salvage'.";
 
-    /// <param name="path">The database's, which RocksDB does not always name.</param>
+    /// <param name="path">The database's directory, which RocksDB's messages sometimes omit.</param>
     /// <exception cref="EngineCorruptException">Stored bytes are damaged; the message names the file.</exception>
-    /// <exception cref="IOException">Anything else: what is on disk is then unknown.</exception>
+    /// <exception cref="IOException">Any other failure. The state on disk is then unknown.</exception>
     public static void Check(byte* error, string path)
     {
         if (error == null)
@@ -25,7 +25,9 @@ internal static unsafe class Status
         throw failure;
     }
 
-    /// <returns>RocksDB's own words, without advice; null if the exception is not from here.</returns>
+    /// <returns>
+    /// RocksDB's original message, without the added advice; null if this class did not create the exception.
+    /// </returns>
     public static string? TextOf(Exception failure) => failure.Data[nameof(Status)] as string;
 
     private static Exception Of(string text, string path) =>

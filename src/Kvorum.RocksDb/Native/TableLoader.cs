@@ -3,13 +3,13 @@ using System.Runtime.InteropServices;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Writes rising keys of one table straight into files of the last level, without write buffers or merges. Views that
-/// are open see them at once, so the keys must be of a generation that nobody reads.
+/// Bulk-loads the sorted keys of one table as SST files of the last level, bypassing memtables and compactions. Open
+/// views see them at once, so the keys must belong to a generation that no view reads.
 /// </summary>
 /// <param name="path">The file that is being written, on the database's file system.</param>
 internal sealed unsafe partial class TableLoader(Database database, string path) : IDisposable
 {
-    /// <summary>RocksDB's own size for a file.</summary>
+    /// <summary>RocksDB's default target size for an SST file.</summary>
     private const ulong FileBytesMax = 64 << 20;
 
     private nint _writer;
@@ -40,7 +40,7 @@ internal sealed unsafe partial class TableLoader(Database database, string path)
         }
     }
 
-    /// <summary>Makes what was put a durable part of the database.</summary>
+    /// <summary>Finishes the current file, and durably ingests it into the database.</summary>
     public void Flush()
     {
         if (_writer == 0)
@@ -65,8 +65,8 @@ internal sealed unsafe partial class TableLoader(Database database, string path)
     }
 
     /// <summary>
-    /// Drops what was not flushed. Call it before the first put: a file that a crash left may be a second name of one
-    /// that the database uses.
+    /// Deletes the unfinished file. Call it before the first put too, because a file left by a crash may be a hard link
+    /// to one that the database uses.
     /// </summary>
     public void Discard()
     {

@@ -7,15 +7,15 @@ using Kvorum.Storage;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The files of a closed database as one stream (docs/formats.md, "Engine files"). It holds their numbers and no
-/// names, so a sender cannot choose where anything is written.
+/// Serializes the files of a closed database as one stream (docs/formats.md, "Engine files"). The stream has file
+/// numbers rather than names, so a sender cannot choose where files are written.
 /// </summary>
 internal static class FileArchive
 {
     /// <summary>RocksDB's file with the name of the manifest, which lists the tables.</summary>
     public const string Current = "CURRENT";
 
-    /// <summary>Several terabytes, at RocksDB's size for a file.</summary>
+    /// <summary>The maximum number of SST files, which is several terabytes at RocksDB's default file size.</summary>
     public const int TablesMax = 100_000;
 
     private const ulong TableKind = 1;
@@ -23,7 +23,9 @@ internal static class FileArchive
     private const string ManifestPrefix = "MANIFEST-";
     private const int BufferBytes = 64 << 10;
 
-    /// <summary>As for a snapshot: the log's syncs must not queue behind more.</summary>
+    /// <summary>
+    /// A file is synced after this many bytes, as a snapshot is, so that syncs of the log never wait behind more data.
+    /// </summary>
     private const long UnsyncedBytesMax = 32 << 20;
 
     public static void Write(string path, ulong format, ByteSink sink)

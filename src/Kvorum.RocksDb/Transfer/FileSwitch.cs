@@ -10,16 +10,23 @@ namespace Kvorum.RocksDb;
 /// <param name="path">The engine's directory.</param>
 internal sealed class FileSwitch(IDisk disk, string path)
 {
-    /// <summary>As a <see cref="DamageNote"/>, it keeps earlier releases from opening a mix of both states.</summary>
+    /// <summary>
+    /// The text of the switch's marker. It is stored as a <see cref="DamageNote"/>, so that earlier releases refuse to
+    /// open a mix of old and new files.
+    /// </summary>
     private const string Note = "its files were being replaced with the leader's. Start the node once with Kvorum 0.5 "
         + "or later, which finishes that.";
 
     public string Incoming { get; } = Path.Combine(path, "incoming");
 
-    /// <summary>The old state is given up, and the directory cannot be opened before <see cref="Finish"/>.</summary>
+    /// <summary>
+    /// Whether the old state has been abandoned, so that <see cref="Finish"/> must run before the directory is opened.
+    /// </summary>
     public bool IsCommitted => disk.Exists(At(DamageNote.Name)) && HasNote();
 
-    /// <summary>Writes all that the switch needs room for, once the new database is closed.</summary>
+    /// <summary>
+    /// Writes the marker in advance, so that the switch needs no more disk space. The new database must be closed.
+    /// </summary>
     public void Prepare()
     {
         FileArchive.Save(disk, Path.Combine(Incoming, DamageNote.Name), Note);
@@ -28,7 +35,7 @@ internal sealed class FileSwitch(IDisk disk, string path)
 
     public void Commit() => MoveUp([DamageNote.Name]);
 
-    /// <summary>Does nothing unless a switch is committed.</summary>
+    /// <summary>Completes a committed switch, and otherwise does nothing.</summary>
     public void Finish()
     {
         if (!IsCommitted)
@@ -40,7 +47,8 @@ internal sealed class FileSwitch(IDisk disk, string path)
         disk.CreateDirectory(Incoming);
         MoveUp([]);
 
-        // Both databases use the same names. The old files go first, and the place of CURRENT tells whether they have.
+        // Both databases use the same file names, so delete the old files first. CURRENT moves only after that, so its
+        // location shows whether this step is done.
         if (disk.Exists(Path.Combine(Incoming, FileArchive.Current)))
         {
             foreach (var name in disk.List(path).Where(name => name != DamageNote.Name))
@@ -57,7 +65,7 @@ internal sealed class FileSwitch(IDisk disk, string path)
         disk.SyncDirectory(path);
     }
 
-    /// <summary>The paths of the files that hold the state, also in the middle of a switch.</summary>
+    /// <summary>The paths of the files that hold the state, even in the middle of a switch.</summary>
     public IEnumerable<string> Files() =>
         (IsCommitted ? disk.List(Incoming).Select(name => Path.Combine(Incoming, name)) : [])
         .Concat(disk.List(path).Select(At)).DistinctBy(Path.GetFileName);
