@@ -96,7 +96,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
             throw new InvalidOperationException($"Expected a stopped node, but {node} is running.");
         }
 
-        node.IsOnNetwork = true; // It speaks with the others before its start is complete.
+        node.IsOnNetwork = true; // The node contacts its peers before its startup completes.
         try
         {
             node.Begin(await KvorumServer.StartAsync(OptionsOf(node), _loggers, cancel).ConfigureAwait(false));
@@ -135,7 +135,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
 
         node.LeaveNetwork();
         _network.Disconnect(node);
-        await server.Node.DisposeAsync().ConfigureAwait(false); // Without handing over, which StopAsync would do.
+        await server.Node.DisposeAsync().ConfigureAwait(false); // Skips the leadership transfer of StopAsync.
         await server.StopAsync().ConfigureAwait(false);
     }
 
@@ -276,7 +276,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
             options.Members.Add(member.Name, member.Door.Url);
         }
 
-        // Its clients see a node as 'kvorum serve' runs it, redirects included.
+        // Clients see the same behaviour as with 'kvorum serve', including redirects.
         return EmbeddedOptions.Of(options, node.Name, _directory.FullName) with { IsEmbedded = false };
     }
 }

@@ -3,18 +3,20 @@ using System.Net.Sockets;
 
 namespace Kvorum.Testing;
 
-/// <summary>Finds ports of the loopback address that nobody uses.</summary>
+/// <summary>Finds unused loopback ports.</summary>
 internal static class FreePorts
 {
     /// <summary>
-    /// Below the ports that systems give to connections: one of those may go between question and use.
+    /// The search stays below the ephemeral range, where a connection could take a port between the check and its use.
     /// </summary>
     private const int First = 20_000;
 
     private const int Count = 10_000;
 
-    /// <summary>Ports that differ, from a place by chance on, so that two searches at a time seldom meet.</summary>
-    /// <exception cref="IOException">There are not as many.</exception>
+    /// <summary>
+    /// Returns distinct free ports. It starts at a random offset, so that concurrent searches rarely collide.
+    /// </summary>
+    /// <exception cref="IOException">Too few ports are free.</exception>
     public static int[] Take(int count)
     {
         var start = Random.Shared.Next(Count);

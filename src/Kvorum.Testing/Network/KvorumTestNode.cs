@@ -53,7 +53,7 @@ public sealed class KvorumTestNode
     internal PeerDoor Door { get; }
 
     /// <summary>
-    /// Whether the others hear it: from before its start to the end of its stop, or to when it is killed.
+    /// Whether the node can reach its peers: from just before it starts until it has stopped or is killed.
     /// </summary>
     internal bool IsOnNetwork
     {
@@ -70,7 +70,9 @@ public sealed class KvorumTestNode
         _server = server;
     }
 
-    /// <summary>The node that ran, for its caller to stop; null when none did.</summary>
+    /// <summary>
+    /// Detaches and returns the running server, which the caller must stop; null if the node is not running.
+    /// </summary>
     internal KvorumServer? End()
     {
         var server = _server;

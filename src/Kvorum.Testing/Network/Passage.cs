@@ -9,18 +9,20 @@ using Kvorum.Server;
 namespace Kvorum.Testing;
 
 /// <summary>
-/// One connection between two nodes, carried message by message from the one that dialled to the other.
+/// Proxies one peer connection, and applies the link's loss and delay to each message from the dialling node.
 /// </summary>
 internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, Func<int> port) : IDisposable
 {
-    /// <summary>Messages under way in one connection; more wait with their sender.</summary>
+    /// <summary>
+    /// The maximum number of messages in flight per connection. Beyond it, the sender gets backpressure.
+    /// </summary>
     private const int UnderWayMax = 256;
 
     private readonly Socket _listener = new(SocketType.Stream, ProtocolType.Tcp);
 
     public void Close()
     {
-        // Both ends hear of it at once, as of a process that has ended.
+        // Close both sockets at once, as when a process exits.
         dialler.Close(timeout: 0);
         _listener.Close(timeout: 0);
     }
@@ -31,7 +33,7 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
         _listener.Dispose();
     }
 
-    /// <summary>Carries until one end closes, or the link is cut.</summary>
+    /// <summary>Forwards messages until one end closes or the link is cut.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var closing = stop.UnsafeRegister(static passage => ((Passage)passage!).Close(), this);
@@ -47,7 +49,7 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
             if (!PeerHello.TryDecode(speaker, out var hello, out var _) || linkFrom(hello.Node) is not { } found
                 || port() is not (> 0 and var target) || !found.TryEnter(this))
             {
-                return; // A stranger, a node that does not run, or a link that is cut.
+                return; // The sender is unknown, a node is stopped, or the link is cut.
             }
 
             link = found;
@@ -56,7 +58,7 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
             await using var __ = to.ConfigureAwait(false);
             await to.WriteAsync(speaker, stop).ConfigureAwait(false);
 
-            // The other end says nothing but its answer to the hello.
+            // The accepting node sends only its response to the hello.
             var answers = to.CopyToAsync(from, stop);
             var messages = CarryAsync(input, to, link, stop);
             await Task.WhenAny(answers, messages).ConfigureAwait(false);
@@ -66,7 +68,7 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
         catch (Exception error) when (error is IOException or SocketException or ObjectDisposedException
             or OperationCanceledException)
         {
-            // One end has gone, or the link was cut: that is all there is to it.
+            // Expected: one end has closed, or the link was cut.
         }
         finally
         {
@@ -74,7 +76,7 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
         }
     }
 
-    /// <summary>The hello and the text behind it, as they came (docs/formats.md).</summary>
+    /// <summary>Reads the raw bytes of the hello and the text that follows it (docs/formats.md).</summary>
     private static async Task<byte[]> ReadSpeakerAsync(PipeReader input, CancellationToken stop)
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -142,14 +144,14 @@ internal sealed class Passage(Socket dialler, Func<ulong, TestLink?> linkFrom, F
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            // The receiver has gone. What is still under way is taken and dropped, so that its sender does not wait.
+            // The receiver has closed. Drain the remaining messages, so that the sender does not block.
             await foreach (var _ in underWay.ReadAllAsync(stop).ConfigureAwait(false))
             {
             }
         }
     }
 
-    /// <summary>The next whole frame with its header; null while it is not there.</summary>
+    /// <summary>Removes the next frame, with its header, from the input. Returns null if it is incomplete.</summary>
     private static byte[]? TryTakeFrame(ref ReadOnlySequence<byte> input)
     {
         if (input.Length < PeerWire.FrameHeaderBytes)

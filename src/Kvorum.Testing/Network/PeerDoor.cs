@@ -4,10 +4,7 @@ using System.Net.Sockets;
 
 namespace Kvorum.Testing;
 
-/// <summary>
-/// Where the others find a node: a port that stays while the node comes and goes, and through which every message to it
-/// passes.
-/// </summary>
+/// <summary>A TCP proxy for all peer connections to one node. Its port stays the same when the node restarts.</summary>
 internal sealed class PeerDoor : IAsyncDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -17,7 +14,9 @@ internal sealed class PeerDoor : IAsyncDisposable
     private readonly Task _accepting;
     private int _port;
 
-    /// <param name="linkFrom">The link from a node to this one, by the node's id; null for a stranger.</param>
+    /// <param name="linkFrom">
+    /// Returns the link from the node with the given id to this node; null to reject the sender.
+    /// </param>
     public PeerDoor(Func<ulong, TestLink?> linkFrom)
     {
         _linkFrom = linkFrom;
@@ -28,7 +27,7 @@ internal sealed class PeerDoor : IAsyncDisposable
 
     public Uri Url { get; }
 
-    /// <summary>Where the node behind the door listens; 0 while it does not run.</summary>
+    /// <summary>The port on which the proxied node listens; 0 while it is stopped.</summary>
     public int Port
     {
         get => Volatile.Read(ref _port);
@@ -38,7 +37,7 @@ internal sealed class PeerDoor : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync().ConfigureAwait(false);
-        await _accepting.ConfigureAwait(false); // First: accepting on a stopped listener throws.
+        await _accepting.ConfigureAwait(false); // Wait first, because accepting on a disposed listener throws.
         _listener.Dispose();
         await Task.WhenAll(_passing.Keys).ConfigureAwait(false);
         _stop.Dispose();
@@ -60,7 +59,7 @@ internal sealed class PeerDoor : IAsyncDisposable
         }
         catch (Exception error) when (error is OperationCanceledException or SocketException or ObjectDisposedException)
         {
-            // The cluster ends.
+            // The cluster is shutting down.
         }
     }
 

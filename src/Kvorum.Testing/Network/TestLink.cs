@@ -1,11 +1,11 @@
 namespace Kvorum.Testing;
 
-/// <summary>The way of messages from one node to another. Thread-safe.</summary>
+/// <summary>A one-way network link between two nodes, with injectable faults. Thread-safe.</summary>
 internal sealed class TestLink(int seed, int from, int to)
 {
     private readonly Lock _lock = new();
 
-    /// <summary>Each link has a chance of its own: how busy another one is changes nothing here.</summary>
+    /// <summary>Each link has its own random generator, so that traffic on other links does not affect it.</summary>
     private readonly Random _chance = new(unchecked((seed * 397) ^ ((from * 31) + to)));
 
     private readonly HashSet<Passage> _passages = [];
@@ -31,7 +31,7 @@ internal sealed class TestLink(int seed, int from, int to)
         }
     }
 
-    /// <summary>Closes what is open, and whatever comes until it is mended.</summary>
+    /// <summary>Closes the open connections, and rejects new ones until <see cref="Mend"/> is called.</summary>
     public void Cut()
     {
         lock (_lock)
@@ -42,7 +42,7 @@ internal sealed class TestLink(int seed, int from, int to)
         Disconnect();
     }
 
-    /// <summary>Closes what is open; the next connection is as good as any.</summary>
+    /// <summary>Closes the open connections, without blocking new ones.</summary>
     public void Disconnect()
     {
         Passage[] passages;
@@ -84,8 +84,8 @@ internal sealed class TestLink(int seed, int from, int to)
     }
 
     /// <summary>
-    /// The fate of the next message: how long it is under way, or null when it gets lost. Two numbers are drawn for
-    /// each, whatever the faults are, so that the n-th message of a link meets the same chance in each run of a seed.
+    /// Returns the next message's delay, or null if it is lost. It always draws two random numbers, so that a link's
+    /// n-th message gets the same numbers in every run of a seed.
     /// </summary>
     public TimeSpan? Draw()
     {

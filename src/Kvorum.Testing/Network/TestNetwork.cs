@@ -2,7 +2,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Testing;
 
-/// <summary>The nodes of a cluster and the ways between them.</summary>
+/// <summary>The nodes of a test cluster and the links between them.</summary>
 internal sealed class TestNetwork : IAsyncDisposable
 {
     private readonly TestLink[,] _links;
@@ -32,7 +32,7 @@ internal sealed class TestNetwork : IAsyncDisposable
         }
     }
 
-    /// <summary>Keeps the nodes of one test away from those of another.</summary>
+    /// <summary>The cluster token, which keeps the nodes of different tests from joining each other.</summary>
     public string Token { get; }
 
     public IReadOnlyList<KvorumTestNode> Nodes => _nodes;
@@ -62,7 +62,7 @@ internal sealed class TestNetwork : IAsyncDisposable
         }
     }
 
-    /// <returns>Null for a stranger, and for a node that is not there any more.</returns>
+    /// <returns>Null if the sender is unknown or stopped.</returns>
     private TestLink? LinkFrom(ulong id, int to) =>
         Array.IndexOf(_ids, id) is >= 0 and var from && _nodes[from].IsOnNetwork ? _links[from, to] : null;
 }
