@@ -5,9 +5,10 @@ using Orleans.Configuration;
 namespace Kvorum.Orleans;
 
 /// <summary>
-/// Below <c>members/CLUSTER/</c>: <c>version</c>, <c>silos/ADDRESS</c> and <c>heartbeats/ADDRESS</c>. A heartbeat has
-/// its own key because it must invalidate neither the table's ETag nor the row's. A missing version is version 0, so
-/// initialization writes nothing and an Orleans client needs only read permission.
+/// Orleans' membership table, stored under <c>members/CLUSTER/</c> as <c>version</c>, <c>silos/ADDRESS</c> and
+/// <c>heartbeats/ADDRESS</c>. A heartbeat has its own key because it must invalidate neither the table's ETag nor the
+/// row's. A missing version counts as 0, so initialization writes nothing and an Orleans client needs only read
+/// permission.
 /// </summary>
 internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposable
 {
@@ -21,7 +22,7 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
         IServiceProvider services, IOptions<KvorumClusteringOptions> options, IOptions<ClusterOptions> cluster)
     {
         _connection = new ProviderConnection(services, options.Value);
-        _table = TableOf(cluster.Value.ClusterId ?? ""); // Orleans' own validator names a missing id.
+        _table = TableOf(cluster.Value.ClusterId ?? ""); // Orleans' own validator reports a missing id.
         _silos = _table.Append("silos");
         _heartbeats = _table.Append("heartbeats");
         _version = _table.Key("version");
@@ -65,7 +66,7 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
         return WriteAsync(entry, tableVersion, [Condition.Exists(key), ETags.Matches(key, etag)], cancellationToken);
     }
 
-    /// <summary>Does nothing once the row has been removed.</summary>
+    /// <summary>Writes a silo's heartbeat, unless its row has been removed.</summary>
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken)
     {
         var key = HeartbeatKey(entry.SiloAddress);
@@ -75,7 +76,10 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
         return _connection.CommitAsync(key, write, cancellationToken);
     }
 
-    /// <summary>Keeps the table version, as Orleans expects. A row that changes meanwhile stays.</summary>
+    /// <summary>
+    /// Deletes the rows of defunct silos, except those that change concurrently. As Orleans expects, the table version
+    /// is unchanged.
+    /// </summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken)
     {
         var (members, _) = await ScanAsync(cancellationToken).ConfigureAwait(false);
@@ -113,11 +117,14 @@ internal sealed partial class KvorumMembershipTable : IMembershipTable, IDisposa
 
     public void Dispose()
     {
-        _stop.Cancel(); // Not disposed: the container disposes this table once for each of its registrations.
+        _stop.Cancel(); // _stop is never disposed, because the container calls this method once per registration.
         _connection.Dispose();
     }
 
-    /// <summary>A vote counts as an update: it is how a silo that was long silent is declared dead.</summary>
+    /// <summary>
+    /// Whether a silo is dead and was last updated before the given time. A suspicion vote counts as an update, because
+    /// votes are how a long-silent silo is declared dead.
+    /// </summary>
     private static bool IsDefunct(MembershipEntry entry, DateTimeOffset before) =>
         entry.Status is SiloStatus.Dead
         && (entry.SuspectTimes ?? []).Select(vote => vote.Item2).Append(entry.StartTime).Append(entry.IAmAliveTime)

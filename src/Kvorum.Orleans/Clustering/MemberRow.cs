@@ -12,7 +12,10 @@ internal sealed record MemberRow(
         entry.RoleName, entry.UpdateZone, entry.FaultZone, entry.StartTime, entry.IAmAliveTime,
         [.. (entry.SuspectTimes ?? []).Select(vote => new Suspicion(vote.Item1.ToParsableString(), vote.Item2))]));
 
-    /// <summary>A row written from an earlier read does not hide a later heartbeat.</summary>
+    /// <summary>
+    /// Decodes a row. It uses the later of the row's and the heartbeat's alive time, because the row may have been
+    /// written from an older read.
+    /// </summary>
     public static MembershipEntry Decode(KeyValue item, KeyValue? heartbeat)
     {
         var row = Rows.Decode<MemberRow>(item);

@@ -8,7 +8,10 @@ internal static class ETags
 {
     public static string Of(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>No ETag matches a missing key. An ETag from another store matches nothing.</summary>
+    /// <summary>
+    /// The condition that a key has this ETag. A null or empty ETag requires a missing key, and one in another store's
+    /// format never matches.
+    /// </summary>
     public static Condition Matches(Bytes key, string? eTag) => Condition.ModRevision(
         key,
         string.IsNullOrEmpty(eTag) ? 0

@@ -14,7 +14,9 @@ internal readonly struct KeyPath
     /// <summary>Throws on an unpaired surrogate, where the default would map all of them to one character.</summary>
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>Control characters, the separator, and the two that <see cref="WebUtility"/> decodes.</summary>
+    /// <summary>
+    /// The bytes to escape: control characters, '/', and the '%' and '+' that <see cref="WebUtility"/> decodes.
+    /// </summary>
     private static readonly SearchValues<byte> Reserved =
         SearchValues.Create([.. Enumerable.Range(0, ' ').Select(code => (byte)code), .. "/%+"u8]);
 
@@ -30,7 +32,9 @@ internal readonly struct KeyPath
 
     public KeyPath Append(string segment) => new([.. _bytes, .. Encode(Utf8.GetBytes(segment)), (byte)'/']);
 
-    /// <summary>Type and key are bytes, and either may contain a slash.</summary>
+    /// <summary>
+    /// Appends a grain's type and key as two encoded segments. Both are raw bytes that may contain a slash.
+    /// </summary>
     public KeyPath Append(GrainId grain) =>
         new([.. _bytes, .. Encode(grain.Type.AsSpan()), (byte)'/', .. Encode(grain.Key.AsSpan()), (byte)'/']);
 

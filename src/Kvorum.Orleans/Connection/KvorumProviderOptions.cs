@@ -28,7 +28,9 @@ public abstract class KvorumProviderOptions
     /// <summary>How long startup retries while Kvorum is unavailable. Default 5 minutes; above zero.</summary>
     public TimeSpan StartTimeout { get; set; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>What is wrong, beginning with the setting's name; null if nothing is.</summary>
+    /// <summary>
+    /// Returns an error message that starts with the invalid setting's name, or null if the options are valid.
+    /// </summary>
     internal virtual string? FindProblem() => this switch
     {
         { Client: not null, ClientOptions: not null } => "Client, ClientOptions: expected one of them, found both.",

@@ -31,7 +31,7 @@ internal sealed class ProviderConnection : IDisposable
         }
 
         var serviceId = services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId;
-        Root = new KeyPath(options.KeyPrefix).Append(serviceId ?? ""); // Orleans' own validator names a missing id.
+        Root = new KeyPath(options.KeyPrefix).Append(serviceId ?? ""); // Orleans' own validator reports a missing id.
         var loggers = services.GetRequiredService<ILoggerFactory>();
         Logger = loggers.CreateLogger("Kvorum.Orleans");
         _ownsClient = options.ClientOptions is not null;
@@ -81,7 +81,7 @@ internal sealed class ProviderConnection : IDisposable
     public Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancel) =>
         TranslateAsync(Client.GetAsync(key, cancel: cancel), key);
 
-    /// <param name="key">Named in errors.</param>
+    /// <param name="key">The key to mention in error messages.</param>
     public Task<TransactionResult> CommitAsync(Bytes key, Transaction transaction, CancellationToken cancel) =>
         TranslateAsync(Client.CommitAsync(transaction, cancel: cancel), key);
 
@@ -103,7 +103,7 @@ internal sealed class ProviderConnection : IDisposable
     public static KvorumProviderException Translate(KvorumClientException failure, Bytes key) =>
         new($"Kvorum key {Show(key)}: {failure.Message}", failure.IsSafeToRetry);
 
-    /// <summary>A key for a message.</summary>
+    /// <summary>Formats a key for an error message, and shortens a long one.</summary>
     public static string Show(Bytes key) => key.ToString() is { Length: > KeyCharactersShown } text
         ? $"'{text[..KeyCharactersShown]}...' ({key.Length} bytes)"
         : $"'{key}'";
@@ -136,7 +136,7 @@ internal sealed class ProviderConnection : IDisposable
             }
             catch (KvorumCompactedException) when (attempt < ScanAttemptsMax)
             {
-                // The first page's revision is gone.
+                // The scan's revision was compacted, so start again.
             }
         }
     }

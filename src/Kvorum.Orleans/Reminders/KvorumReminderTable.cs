@@ -33,7 +33,9 @@ internal sealed class KvorumReminderTable : IReminderTable, IDisposable
     public Task<ReminderTableData> ReadRows(GrainId grainId, CancellationToken cancellationToken) =>
         ScanAsync([PathOf(grainId).Range], cancellationToken);
 
-    /// <summary>The hashes in (begin, end]. The range wraps around unless begin is less than end.</summary>
+    /// <summary>
+    /// Reads the reminders whose grain hash is in (begin, end]. The range wraps around unless begin is less than end.
+    /// </summary>
     public Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         var (from, to) = (PathOf(begin).Range.End, PathOf(end).Range.End);
@@ -41,7 +43,7 @@ internal sealed class KvorumReminderTable : IReminderTable, IDisposable
             begin < end ? [new(from, to)] : [new(from, _table.Range.End), new(_table.Prefix, to)], cancellationToken);
     }
 
-    /// <summary>Unconditional: Orleans passes no ETag when it updates a reminder.</summary>
+    /// <summary>Writes a reminder unconditionally, because Orleans passes no ETag when it updates one.</summary>
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
         var key = PathOf(entry.GrainId).Key(entry.ReminderName);
@@ -109,6 +111,6 @@ internal sealed class KvorumReminderTable : IReminderTable, IDisposable
         };
     }
 
-    /// <summary>The property names are the stored format.</summary>
+    /// <summary>A stored reminder. The property names are part of the stored format.</summary>
     private sealed record ReminderRow(DateTime StartAt, TimeSpan Period);
 }

@@ -13,10 +13,12 @@ namespace Kvorum.Orleans;
 /// </summary>
 internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
-    /// <summary>What a transaction needs besides the value and two copies of the key.</summary>
+    /// <summary>The size of a transaction without the value and the two copies of the key.</summary>
     private const int EnvelopeBytes = 64;
 
-    /// <summary>Not the empty value, which some serializers produce for default state.</summary>
+    /// <summary>
+    /// The marker for cleared state. It cannot be empty, because some serializers encode default state that way.
+    /// </summary>
     private static readonly Bytes Cleared = "\0cleared\0";
 
     private readonly KvorumStorageOptions _options;

@@ -4,9 +4,9 @@ using Kvorum.Client;
 namespace Kvorum.Orleans;
 
 /// <summary>
-/// Sends concurrent writes as one request of nested transactions, each of which succeeds or fails by itself. A request
-/// costs client and node far more than a write in it. There is no timer: writes collect only while others are in
-/// flight, and at most one batch waits.
+/// Sends concurrent writes as one request of nested transactions, each of which succeeds or fails independently. This
+/// saves the per-request overhead, which far exceeds the cost of a write. There is no timer: writes accumulate only
+/// while others are in flight, and at most one batch waits.
 /// </summary>
 internal sealed class WriteBatcher(KvorumClient client)
 {
@@ -53,7 +53,9 @@ internal sealed class WriteBatcher(KvorumClient client)
         return write.Task;
     }
 
-    /// <summary>The waiting writes if they are due, else none. Needs the lock.</summary>
+    /// <summary>
+    /// Removes and returns the waiting writes if a batch should be sent now. The caller must hold the lock.
+    /// </summary>
     private Write[] Take()
     {
         var isFull = _waiting.Count >= BatchWritesMax || _waitingBytes >= BatchBytesMax;
@@ -93,7 +95,7 @@ internal sealed class WriteBatcher(KvorumClient client)
     /// <summary>Gives every write that is still awaited its result or exception, and never throws.</summary>
     private async Task CompleteAsync(Write[] batch)
     {
-        // The caller of a cancelled write has moved on, and its next change may have been applied already.
+        // Skip cancelled writes, because the caller's next change may already have been applied.
         batch = Array.FindAll(batch, write => !write.IsCancelled);
         if (batch.Length == 0)
         {
@@ -117,13 +119,15 @@ internal sealed class WriteBatcher(KvorumClient client)
         }
         catch (KvorumRefusedException) when (batch.Length > 1)
         {
-            // Nothing changed. The cause may be a single write, or a node's limit that only the batch exceeds.
+            // Nothing was applied. Retry each write alone: the cause may be one write, or a limit that only the batch
+            // exceeds.
             await Task.WhenAll(batch.Select(write => CompleteAsync([write]))).ConfigureAwait(false);
         }
         catch (Exception e)
         {
             Array.ForEach(batch, write => write.TrySetException(e));
-            Array.ForEach(batch, write => _ = write.Task.Exception); // Its caller may have cancelled.
+            // Observe the exception, in case the caller has cancelled.
+            Array.ForEach(batch, write => _ = write.Task.Exception);
         }
     }
 
