@@ -3,8 +3,8 @@ using Kvorum.Client;
 namespace Kvorum.Aspire.Client;
 
 /// <summary>
-/// Read from the configuration section <c>Aspire:Kvorum:Client</c>, then from its subsection with the connection's
-/// name, and then from <c>ConnectionStrings</c>.
+/// The settings of a client. They are read from the configuration section <c>Aspire:Kvorum:Client</c>, then from its
+/// subsection with the connection's name, and then from <c>ConnectionStrings</c>.
 /// </summary>
 public sealed class KvorumClientSettings
 {

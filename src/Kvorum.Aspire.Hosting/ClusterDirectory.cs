@@ -7,7 +7,9 @@ namespace Kvorum.Aspire.Hosting;
 
 internal sealed record NodePorts(int Client, int Peer);
 
-/// <summary>Decides each node's ports and flags from what earlier runs left, and locks the directory.</summary>
+/// <summary>
+/// Locks a cluster's directory, and chooses each node's ports and flags based on the files of earlier runs.
+/// </summary>
 /// <remarks>
 /// Ports are reused so that bookmarks keep working. They may still change, even all at once: a node with data finds
 /// its peers through <c>--initial-cluster</c>, and the members then update their addresses.
@@ -21,14 +23,14 @@ internal sealed class ClusterDirectory : IDisposable
     private const int PortStep = 10;
     private const int FileBytesMax = 64 * 1024;
 
-    // Below the ephemeral range, where an outgoing connection could take the port of a node that is restarting.
+    // Ports lie below the ephemeral range, so that an outgoing connection cannot take the port of a restarting node.
     private const int FreePortMin = 10_000;
     private const int FreePortMax = 19_999;
 
     private static readonly TimeSpan StopWaitDefault = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StopPollInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Chosen by this process, whose nodes may not be listening yet.</summary>
+    /// <summary>The ports that this process has assigned to nodes, which may not be listening yet.</summary>
     private static readonly HashSet<int> Reserved = [];
 
     private readonly string _path;
@@ -138,7 +140,10 @@ internal sealed class ClusterDirectory : IDisposable
         }
     }
 
-    /// <summary>The nodes of a killed AppHost keep their locks and ports until its orchestrator stops them.</summary>
+    /// <summary>
+    /// Waits for the nodes of an earlier run to exit. After an AppHost is killed, they keep their locks and ports until
+    /// its orchestrator stops them.
+    /// </summary>
     private void WaitForOldNodes(TimeSpan limit)
     {
         var startedAt = Stopwatch.GetTimestamp();
@@ -168,7 +173,8 @@ internal sealed class ClusterDirectory : IDisposable
             return ["--join", string.Join(',', Ports.Take(_founders).Select(ports => UrlOf(ports.Client)))];
         }
 
-        // A founder that lost its data must ask for the cluster's id, which came from the first run's ports.
+        // An initial member that lost its data must get the cluster id from its peers, because the id was derived from
+        // the first run's ports.
         return _isEstablished
             ? [.. InitialCluster(Ports.Count), "--initial-cluster-state", "existing"]
             : [.. InitialCluster(_founders), "--initial-cluster-state", "new"];
@@ -179,7 +185,9 @@ internal sealed class ClusterDirectory : IDisposable
 
     private bool HasData(int index) => File.Exists(Path.Combine(_path, NameOf(index), "member.json"));
 
-    /// <summary>Null if the file is new or damaged: the nodes' own directories are enough to start them.</summary>
+    /// <summary>
+    /// Reads the saved layout. Returns null if the file is new or corrupt, since the nodes can start without it.
+    /// </summary>
     private Layout? Read()
     {
         try

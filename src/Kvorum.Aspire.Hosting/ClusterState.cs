@@ -5,7 +5,7 @@ namespace Kvorum.Aspire.Hosting;
 /// <summary>Derives the cluster's state and dashboard link from its nodes, since it has no process itself.</summary>
 internal static class ClusterState
 {
-    /// <summary>Returns when the AppHost stops.</summary>
+    /// <summary>Updates the cluster's state whenever a node's state changes, until the AppHost stops.</summary>
     public static async Task FollowAsync(KvorumResource cluster, InitializeResourceEvent start, CancellationToken stop)
     {
         var states = cluster.Nodes.ToDictionary(node => node, string? (_) => null);

@@ -44,7 +44,7 @@ public static class KvorumBuilderExtensions
             .OnInitializeResource((_, start, stop) => ClusterState.FollowAsync(resource, start, stop));
         builder.Services.AddHealthChecks().AddTypeActivatedCheck<QuorumHealth>($"{name}_check", resource);
 
-        // The container disposes it, which unlocks the directory.
+        // The service container disposes the ClusterDirectory, which releases its lock.
         builder.Services.AddKeyedSingleton(
             resource, (_, _) => new ClusterDirectory(resource.DataDirectory, nodes, port));
         builder.Eventing.Subscribe<BeforeStartEvent>((start, _) =>
@@ -88,7 +88,10 @@ public static class KvorumBuilderExtensions
         return builder;
     }
 
-    /// <remarks>No proxy: it would accept connections for a dead node, and members advertise their own ports.</remarks>
+    /// <remarks>
+    /// The endpoints are not proxied, because a proxy would accept connections for a dead node, and members advertise
+    /// their own ports.
+    /// </remarks>
     private static void AddNode(IResourceBuilder<KvorumResource> cluster, int index) =>
         cluster.ApplicationBuilder.AddResource(cluster.Resource.Nodes[index])
             .WithParentRelationship(cluster.Resource)

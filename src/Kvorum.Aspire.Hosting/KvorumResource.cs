@@ -47,7 +47,7 @@ public sealed class KvorumResource : Resource, IResourceWithConnectionString
         }
     }
 
-    /// <summary>For applications in other languages, which get the variable <c>NAME_ENDPOINTS</c>.</summary>
+    /// <summary>Provides the variable <c>NAME_ENDPOINTS</c>, for applications in other languages.</summary>
     IEnumerable<KeyValuePair<string, ReferenceExpression>> IResourceWithConnectionString.GetConnectionProperties() =>
         _published is null ? [new("Endpoints", ConnectionStringExpression)] : [];
 }
