@@ -7,13 +7,18 @@ using Medallion.Threading;
 
 namespace Kvorum.Client;
 
-/// <summary>One way to acquire one name, with DistributedLock's contract for timeouts and cancellation.</summary>
+/// <summary>
+/// Acquires a named lock, semaphore, read lock or write lock, with the DistributedLock library's semantics for timeouts
+/// and cancellation.
+/// </summary>
 internal sealed record Admission
 {
     /// <summary>Longer names are hashed, so that a full batch stays below the default request limit.</summary>
     private const int NameBytesMax = 1024;
 
-    /// <summary>How long a wait that has ended still waits for the cluster's last word.</summary>
+    /// <summary>
+    /// How long an acquisition still waits for the cluster's response after its timeout or cancellation.
+    /// </summary>
     private const int GraceMs = 1000;
 
     private readonly LockSession _session;
@@ -33,13 +38,13 @@ internal sealed record Admission
 
     public string Name { get; }
 
-    /// <summary>Of the keys of all holders and waiters.</summary>
+    /// <summary>The common prefix of the keys of all holders and waiters.</summary>
     public string Prefix { get; }
 
     /// <summary>A ticket is admitted when fewer conflicting tickets than this are ahead of it.</summary>
     public int HoldersMax { get; init; } = 1;
 
-    /// <summary>Readers do not conflict with each other.</summary>
+    /// <summary>Whether this acquires a read lock, which does not conflict with other read locks.</summary>
     public bool IsReader { get; init; }
 
     /// <summary>The value of a ticket's key.</summary>
@@ -51,7 +56,9 @@ internal sealed record Admission
     public KvorumDistributedLockHandle Acquire(TimeSpan? timeout, CancellationToken cancel) =>
         TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancel) ?? throw TimedOut(timeout);
 
-    /// <summary>An invalid timeout throws at the call; everything else ends the task.</summary>
+    /// <summary>
+    /// Starts an acquisition. An invalid timeout throws synchronously; other errors surface through the task.
+    /// </summary>
     public Task<KvorumDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancel) =>
         RunAsync(MillisecondsOf(timeout), isBlocking: false, cancel);
 
@@ -76,7 +83,9 @@ internal sealed record Admission
             : throw new ArgumentOutOfRangeException(
                 nameof(timeout), $"Timeout: expected 0 to {int.MaxValue} ms or infinite, found {timeout}.");
 
-    /// <param name="isBlocking">Waits on the calling thread, whose timeouts need no thread pool.</param>
+    /// <param name="isBlocking">
+    /// Whether to block the calling thread, so that the timeout does not depend on the thread pool.
+    /// </param>
     /// <returns>Whether the task has ended.</returns>
     private static async ValueTask<bool> WaitAsync(
         Task task, int milliseconds, bool isBlocking, CancellationToken cancel)
@@ -131,15 +140,18 @@ internal sealed record Admission
         {
             if (!isAdmitted)
             {
-                // If this takes longer, the session deletes the key later.
+                // If leaving outlasts the grace period, the session deletes the key in the background.
                 await WaitAsync(_session.LeaveAsync(ticket), graceMs, isBlocking, CancellationToken.None)
                     .ConfigureAwait(false);
-                _ = admitted.Exception; // It may have failed just as the caller cancelled.
+                _ = admitted.Exception; // Observe a failure that raced with the cancellation.
             }
         }
     }
 
-    /// <summary>Keeps a name within one path segment. UTF-8 would turn all lone surrogates into U+FFFD.</summary>
+    /// <summary>
+    /// Percent-encodes a name as one path segment. Unpaired surrogates are escaped too, because UTF-8 would map them
+    /// all to U+FFFD.
+    /// </summary>
     private static string Escape(ReadOnlySpan<char> name)
     {
         var escaped = new StringBuilder(name.Length);

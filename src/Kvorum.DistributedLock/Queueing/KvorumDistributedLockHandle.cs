@@ -28,7 +28,7 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
     /// </summary>
     public long FencingToken => _ticket.Token;
 
-    /// <summary>A condition for your own transactions that is true exactly while this handle holds.</summary>
+    /// <summary>A condition for your own transactions that is true exactly while this handle holds the lock.</summary>
     public Condition IsHeld => Condition.CreateRevision(_ticket.Key, _ticket.Token);
 
     /// <summary>

@@ -1,18 +1,23 @@
 namespace Kvorum.Client;
 
-/// <content>One transaction at a time carries the steps of all queues that are due.</content>
+/// <content>Batches the pending operations of all queues, with one transaction in flight at a time.</content>
 internal sealed partial class LockSession
 {
     /// <summary>The default of --max-txn-ops.</summary>
     private const int StepsMax = 128;
 
-    /// <summary>A delete, a put and a list, which also fits a lower limit.</summary>
+    /// <summary>
+    /// The step limit for a queue that is retried alone: a delete, a put and a list. It also fits a lowered
+    /// --max-txn-ops.
+    /// </summary>
     private const int IsolatedStepsMax = 3;
 
     private readonly Queue<TicketQueue> _due = [];
     private bool _isSending;
 
-    /// <summary>Follows every change of a queue, under the lock.</summary>
+    /// <summary>
+    /// Schedules a queue that has work, or removes an empty one. Call it under the lock after every change of a queue.
+    /// </summary>
     private void Schedule(TicketQueue queue)
     {
         if (queue.IsScheduled)
@@ -69,7 +74,7 @@ internal sealed partial class LockSession
                 OnFailed(batch, e);
             }
 
-            await Task.Yield(); // The callers that were just woken get into the next transaction.
+            await Task.Yield(); // Let the callers that were just woken join the next transaction.
         }
     }
 

@@ -22,42 +22,48 @@ internal sealed class Ticket
 
     public TicketQueue Queue { get; }
 
-    /// <summary>Its position among the waiters that have no key yet.</summary>
+    /// <summary>The ticket's node in the list of waiters that have no key yet.</summary>
     public LinkedListNode<Ticket> Node { get; }
 
-    /// <summary>False after a timeout.</summary>
+    /// <summary>Completes with true when the lock is acquired, or with false after a timeout or withdrawal.</summary>
     public TaskCompletionSource<bool> Admitted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Set when it leaves; completes when its key is deleted or an attempt to delete it has failed.</summary>
+    /// <summary>
+    /// Created on release or withdrawal. It completes when the ticket's key is deleted, or an attempt to delete it
+    /// fails.
+    /// </summary>
     public TaskCompletionSource? Left { get; set; }
 
     public CancellationToken Lost => _lost.Token;
 
     public Bytes Key { get; set; }
 
-    /// <summary>The revision that created its key; 0 until the put is confirmed.</summary>
+    /// <summary>
+    /// The fencing token, which is the create revision of the ticket's key; 0 until the put is confirmed.
+    /// </summary>
     public long Token { get; set; }
 
     /// <summary>The last revision at which its key was listed.</summary>
     public long SeenRevision { get; set; }
 
-    /// <summary>A put of its key was applied or has an unknown outcome.</summary>
+    /// <summary>Whether a put of the ticket's key was applied or has an unknown outcome.</summary>
     public bool MayHaveKey { get; set; }
 
     public bool IsHolder { get; set; }
 
-    /// <summary>Its key was deleted outside the session's transactions.</summary>
+    /// <summary>Whether the key was deleted by an unfenced release, outside the session's batches.</summary>
     public bool IsReleased { get; set; }
 
     /// <summary>The holder has asked for <see cref="Lost"/>.</summary>
     public bool IsMonitored { get; set; }
 
-    /// <summary>Ends its running watch, if any.</summary>
+    /// <summary>Cancels the ticket's running watch; null if there is none.</summary>
     public CancellationTokenSource? Watch { get; set; }
 
     /// <summary>
-    /// Cancels the tokens now. Callbacks, such as those of linked tokens, run on a thread of their own, so they do not
-    /// wait for a busy thread pool. If callbacks block, more and more threads take over the remaining tokens.
+    /// Cancels the holders' <see cref="Lost"/> tokens immediately. Callbacks, such as those of linked tokens, run on a
+    /// dedicated thread, so a busy thread pool cannot delay them. If callbacks block, more threads are started for the
+    /// remaining tokens.
     /// </summary>
     public static void SignalLoss(IEnumerable<Ticket> holders)
     {
@@ -86,7 +92,7 @@ internal sealed class Ticket
             SpinWait.SpinUntil(AreAllSet, CallbackMillisecondsMax);
         }
 
-        // Cancel sets this before it runs any callback.
+        // Cancel sets IsCancellationRequested before it runs any callback.
         bool AreAllSet() => monitored.TrueForAll(source => source.IsCancellationRequested);
 
         void CancelAll()
@@ -99,7 +105,7 @@ internal sealed class Ticket
                 }
                 catch (AggregateException)
                 {
-                    // One holder's callback must not keep the others from being told.
+                    // One holder's failing callback must not prevent notifying the others.
                 }
             }
         }

@@ -1,12 +1,12 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// One session's share of the queue for one name (docs/formats.md, "Lock keys"). Guarded by the session's lock.
+/// One session's holders and waiters for one lock name (docs/formats.md, "Lock keys"). Guarded by the session's lock.
 /// </summary>
 /// <remarks>
-/// Only holders and the first waiter have keys; the other waiters queue in memory. Between callers of one session, a
-/// hand-over is therefore one transaction, which deletes one key, puts the next and lists the queue. Every admission
-/// follows from such a list: watches only say when to list again.
+/// Only holders and the first waiter have keys; the other waiters queue in memory. Passing the lock within a session
+/// therefore takes one transaction, which deletes one key, puts the next and lists the queue. Only such a listing
+/// grants the lock; a watch merely triggers another listing.
 /// </remarks>
 internal sealed class TicketQueue(LockSession session, string prefix)
 {
@@ -32,29 +32,37 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
     public bool IsEmpty => _byKey.Count == 0 && _waiters.Count == 0;
 
-    /// <summary>It has something to send.</summary>
+    /// <summary>Whether the queue has operations to send.</summary>
     public bool IsDue => !IsEmpty
         && (_isStale || _leaving.Count > 0 || _timedOut.Count > 0 || _first is { Token: 0 } || CanAdvance);
 
-    /// <summary>As far as this session has heard, somebody holds the name.</summary>
+    /// <summary>Whether the lock is held, as far as this session knows.</summary>
     public bool IsKnownHeld => _exclusiveHolders > 0 || _first is { Token: > 0 };
 
     /// <summary>Released holders whose keys still block others.</summary>
     public IEnumerable<Ticket> Unreleased => _leaving.Where(ticket => ticket is { Token: > 0, IsReleased: false });
 
-    /// <summary>It waits for a transaction, is in one, or pauses after a failed one.</summary>
+    /// <summary>
+    /// Whether the queue is waiting for a transaction, is part of one, or is pausing after a failed one.
+    /// </summary>
     public bool IsScheduled { get; set; }
 
-    /// <summary>Its last transaction was refused, perhaps because of another queue in it.</summary>
+    /// <summary>
+    /// Whether the queue is sent alone, because its last batch was refused, possibly due to another queue.
+    /// </summary>
     public bool IsIsolated { get; set; }
 
-    /// <summary>A waiter behind this session's own holders needs no key until one of them leaves.</summary>
+    /// <summary>
+    /// Whether the next waiter should get a key now. It needs none while this session's own holders block it.
+    /// </summary>
     private bool CanAdvance => _first is null && _waiters.First?.Value.Admission is { } next
         && (next.IsReader || _exclusiveHolders < next.HoldersMax);
 
     public void Add(Ticket ticket) => _waiters.AddLast(ticket.Node);
 
-    /// <summary>The next list decides, so that a timeout of zero still gets one attempt.</summary>
+    /// <summary>
+    /// Marks a ticket as timed out. The next listing decides its outcome, so a zero timeout still gets one attempt.
+    /// </summary>
     public void TimeOut(Ticket ticket) => _timedOut.Add(ticket);
 
     public void MarkStale() => _isStale = true;
@@ -89,7 +97,9 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
     }
 
-    /// <summary>Adds at most <paramref name="room"/> steps, which is at least 2. All of them may be repeated.</summary>
+    /// <summary>
+    /// Adds at most <paramref name="room"/> (2 or more) steps to a transaction. All are safe to repeat.
+    /// </summary>
     public void AddSteps(List<Step> steps, int room, string owner, long leaseId)
     {
         if (IsIsolated && _leaving.Count > 0)
@@ -100,10 +110,11 @@ internal sealed class TicketQueue(LockSession session, string prefix)
             return;
         }
 
-        // One put per transaction, because the revision is the token. Its key must differ from those being deleted.
+        // A queue puts one key per transaction, because the revision is the fencing token. That key must differ from
+        // those being deleted.
         if (CanAdvance)
         {
-            _first = _waiters.First!.Value; // CanAdvance saw it.
+            _first = _waiters.First!.Value; // CanAdvance implies a waiter.
             _waiters.RemoveFirst();
             AssignKey(_first, owner);
         }
@@ -161,7 +172,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         _timedOut.RemoveAll(ticket => ticket.Admitted.Task.IsCompleted);
     }
 
-    /// <summary>Its steps will be sent again.</summary>
+    /// <summary>Handles a transaction that did not commit, so that its steps are sent again.</summary>
     public void OnNotCommitted(bool mayBeApplied)
     {
         _sent.Joining?.MayHaveKey |= mayBeApplied;
@@ -169,7 +180,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         _sent = default;
     }
 
-    /// <summary>Ends the waits that cannot go on. Keys that may exist are still deleted later.</summary>
+    /// <summary>Fails the waits that have timed out. Keys that may exist are still deleted later.</summary>
     /// <param name="isFinal">Retrying will not help, so waiters with time left fail, too.</param>
     public void Fail(Exception failure, bool isFinal)
     {
@@ -189,7 +200,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
     public IEnumerable<Ticket> Holders() => _byKey.Values.Where(ticket => ticket.IsHolder);
 
-    /// <summary>The lease has ended and takes all keys with it.</summary>
+    /// <summary>Evicts all tickets that have keys, after the lease of those keys has ended.</summary>
     public void Reset()
     {
         foreach (var ticket in _byKey.Values)
@@ -204,7 +215,10 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
     private bool HasKey(Ticket ticket) => _byKey.GetValueOrDefault(ticket.Key) == ticket;
 
-    /// <summary>Keys are reused, because every list would scan the tombstones of unique ones.</summary>
+    /// <summary>
+    /// Assigns the lowest free key. Keys are reused, because unique ones would leave tombstones for every listing to
+    /// scan.
+    /// </summary>
     private void AssignKey(Ticket ticket, string owner)
     {
         var slot = 0;
@@ -215,7 +229,9 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         while (!_byKey.TryAdd(ticket.Key, ticket));
     }
 
-    /// <summary>Takes the new ticket's token, and evicts tickets whose keys someone else has deleted.</summary>
+    /// <summary>
+    /// Records the new ticket's fencing token, and evicts tickets whose keys were deleted externally.
+    /// </summary>
     private void Confirm(IReadOnlyList<KeyValue> listed, long revision, Ticket? joined)
     {
         foreach (var item in listed)
@@ -252,14 +268,15 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
         else if (first.Watch is null)
         {
-            // Watching only the predecessor makes a release wake one session. A semaphore's holders leave in any order.
+            // Watch only the predecessor, so that a release wakes one session. A semaphore watches all keys, because
+            // its holders leave in any order.
             var last = ahead.MaxBy(item => item.CreateRevision)!; // HoldersMax is at least 1.
             session.Watch(
                 first, first.Admission.HoldersMax == 1 ? KeyRange.Of(last.Key) : _range, first.SeenRevision + 1);
         }
     }
 
-    /// <summary>Its key is gone: a holder has lost, and a waiter starts again.</summary>
+    /// <summary>Handles a ticket whose key is gone: a holder loses the lock, and a waiter queues again.</summary>
     private void Evict(Ticket ticket)
     {
         _byKey.Remove(ticket.Key);
@@ -276,7 +293,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         Withdraw(ticket);
     }
 
-    /// <summary>Ends its role as a holder or as the first waiter.</summary>
+    /// <summary>Ends a ticket's role as a holder or as the first waiter.</summary>
     private void Withdraw(Ticket ticket)
     {
         ticket.StopWatching();
@@ -287,6 +304,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
     /// <summary>This queue's part of the transaction in flight.</summary>
     /// <param name="Deletes">How many of the leaving tickets it deletes.</param>
-    /// <param name="TimedOut">How many of the timed-out tickets its list decides.</param>
+    /// <param name="TimedOut">
+    /// How many of the timed-out tickets get their outcome from this transaction's listing.
+    /// </param>
     private readonly record struct Request(int Deletes, Ticket? Joining, int? ListStep, int TimedOut);
 }
