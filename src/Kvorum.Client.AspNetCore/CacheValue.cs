@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Client;
 
-/// <summary>What a cache stores at a key (docs/formats.md, "Cache values").</summary>
-/// <param name="Sliding">How long it lives after it was last asked for; zero when that makes no difference.</param>
-/// <param name="End">When it ends however often it is asked for; null for never.</param>
+/// <summary>A stored cache entry: its expiration settings and its payload (docs/formats.md, "Cache values").</summary>
+/// <param name="Sliding">The sliding expiration; zero for none.</param>
+/// <param name="End">The absolute expiration; null for none.</param>
 internal readonly record struct CacheValue(TimeSpan Sliding, DateTimeOffset? End, ReadOnlyMemory<byte> Bytes)
 {
     private const byte Version = 1;
@@ -22,7 +22,7 @@ internal readonly record struct CacheValue(TimeSpan Sliding, DateTimeOffset? End
         return encoded;
     }
 
-    /// <returns>Null when no cache has written this.</returns>
+    /// <returns>Null if the bytes are not a valid cache entry.</returns>
     public static CacheValue? Decode(ReadOnlyMemory<byte> encoded)
     {
         if (encoded.Length < HeaderBytes || encoded.Span[0] != Version)

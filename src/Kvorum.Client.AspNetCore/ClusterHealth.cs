@@ -3,8 +3,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Whether the cluster serves this program. It reads no key, so any user passes: the member list needs a quorum, and
-/// an empty transaction returns the revision. The node itself reports what stops writes.
+/// Checks that the cluster serves this application. It reads no key, so it needs no permissions: listing the members
+/// proves a quorum, and an empty transaction returns the revision. The node itself reports problems that block writes.
 /// </summary>
 internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IHealthCheck
 {

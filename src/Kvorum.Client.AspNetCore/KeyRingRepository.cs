@@ -61,7 +61,9 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
         }
     }
 
-    /// <summary>Deeper keys belong to a key ring with a longer name.</summary>
+    /// <summary>
+    /// Reads all elements. Keys with a further slash are skipped, because they belong to another key ring.
+    /// </summary>
     private List<StoredElement> Read() => Task.Run(async () =>
     {
         List<StoredElement> elements = [];

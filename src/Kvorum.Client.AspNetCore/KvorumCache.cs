@@ -9,28 +9,28 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client;
 
-/// <summary>A cache for several programs; each entry is a key with a lease of its own.</summary>
+/// <summary>A distributed cache in which each entry is a key with its own lease.</summary>
 /// <remarks>
-/// Reads are linearizable: what one program has set the next one finds. An entry with a sliding expiration is renewed
-/// when it is asked for; not each time, for that costs a write, so it lives up to a tenth longer than asked for.
+/// Reads are linearizable, so every instance sees a completed write. Reading an entry renews its sliding expiration. A
+/// renewal costs a write and is therefore throttled, so an entry may live up to 10% longer than requested.
 /// </remarks>
 internal sealed class KvorumCache(
     KvorumClient client, string name, TimeSpan defaultSliding, TimeProvider time, ILoggerFactory loggers)
     : IDistributedCache
 {
-    /// <summary>A tenth of the sliding expiration: within it an entry is not renewed again.</summary>
+    /// <summary>An entry is renewed at most this many times per sliding expiration period.</summary>
     private const int RenewalsPerLife = 10;
 
-    /// <summary>Leases of which this program remembers when it renewed them.</summary>
+    /// <summary>The maximum number of leases whose last renewal time is remembered.</summary>
     private const int RenewalsMax = 10_000;
 
-    /// <summary>The longest key that a cluster takes.</summary>
+    /// <summary>The longest key that a cluster accepts.</summary>
     private const int KeyBytesMax = ushort.MaxValue;
 
-    /// <summary>A hundred years: the cluster takes leases of up to 285.</summary>
+    /// <summary>The TTL is capped at 100 years, below the cluster's limit of 285 years.</summary>
     private static readonly TimeSpan TtlMax = TimeSpan.FromDays(36_500);
 
-    /// <summary>68 years, the most that a stored entry can say.</summary>
+    /// <summary>The longest sliding expiration that the entry format allows: 68 years.</summary>
     private static readonly TimeSpan SlidingMax = TimeSpan.FromSeconds(int.MaxValue);
 
     private readonly ConcurrentDictionary<long, long> _renewedAt = new();
@@ -58,11 +58,11 @@ internal sealed class KvorumCache(
             sliding = TimeSpan.FromTicks(Math.Clamp(asked.Ticks, TimeSpan.TicksPerMillisecond, SlidingMax.Ticks));
         }
 
-        // "Never" is often said with the end of time.
+        // Cap the TTL, because callers often pass the maximum time to mean "never".
         var ttl = sliding > TimeSpan.Zero ? sliding + (sliding / RenewalsPerLife) : TtlMax;
         ttl = end - now is { } left && left < ttl ? left : ttl;
 
-        // The lease stands still during an outage, so readers go by the stored end.
+        // Leases do not count down during an outage, so readers also check the stored absolute expiration.
         var stored = new CacheValue(sliding, end, value).Encode();
         await _breaker.RunAsync(() => client.PutAsync(at, stored, new PutOptions { Ttl = ttl }, token), token)
             .ConfigureAwait(false);
@@ -89,12 +89,12 @@ internal sealed class KvorumCache(
 
         try
         {
-            // Nobody else has keys on it, and it would stand in the cluster's memory until its time is over.
+            // No other key uses the lease, and it would occupy the cluster's memory until it expires.
             await client.RevokeLeaseAsync(removed.LeaseId, options: null, token).ConfigureAwait(false);
         }
         catch (KvorumClientException)
         {
-            // It ends by itself; the entry is removed.
+            // The entry is already removed, and the lease will expire by itself.
         }
     }
 
@@ -113,7 +113,9 @@ internal sealed class KvorumCache(
             : end ?? DateTimeOffset.MaxValue;
     }
 
-    /// <param name="mustRenew">A failed renewal throws. A read has its value, and only logs that.</param>
+    /// <param name="mustRenew">
+    /// Whether a failed renewal throws. A read only logs the failure, because it has its value.
+    /// </param>
     private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
     {
         var at = KeyOf(key);
@@ -132,7 +134,7 @@ internal sealed class KvorumCache(
 
         if (stored.End <= time.GetUtcNow())
         {
-            return null; // The lease takes the key away a little later.
+            return null; // The entry has expired, and its lease will delete the key later.
         }
 
         if (stored.Sliding > TimeSpan.Zero && IsRenewalDue(found.LeaseId, stored.Sliding / RenewalsPerLife))
@@ -150,7 +152,7 @@ internal sealed class KvorumCache(
     {
         if (_renewedAt.Count >= RenewalsMax)
         {
-            _renewedAt.Clear(); // Costs each of them one renewal more.
+            _renewedAt.Clear(); // Forgetting a lease only costs one extra renewal.
         }
 
         var asked = time.GetTimestamp();
@@ -165,7 +167,10 @@ internal sealed class KvorumCache(
         }
     }
 
-    /// <summary>A key that is too long, or not valid Unicode, is hashed. No UTF-8 text has the byte 0xFF.</summary>
+    /// <summary>
+    /// Builds the stored key. A key that is too long or not valid Unicode is hashed and marked with 0xFF, a byte that
+    /// never occurs in UTF-8.
+    /// </summary>
     private Bytes KeyOf(string key)
     {
         ArgumentNullException.ThrowIfNull(key);

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Kvorum.Client;
 
-/// <summary>Finds the settings that options binding would ignore without a word.</summary>
+/// <summary>Finds the settings that options binding would silently ignore.</summary>
 internal static class SettingMistakes
 {
     public static string PathOf(string key) =>
@@ -53,7 +53,7 @@ internal static class SettingMistakes
         }
         catch (JsonException)
         {
-            return false; // Such as a format string.
+            return false; // The value only looks like JSON, as a format string does.
         }
     }
 }

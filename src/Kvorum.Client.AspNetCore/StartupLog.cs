@@ -3,12 +3,15 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The log of a configuration source, which is read before the application has loggers. Until it gets them, it prints
-/// errors and the source's own warnings to stderr, and keeps the first ones to repeat them there. Thread-safe.
+/// The logger of a configuration source, which loads before the application has loggers. Until then, it prints errors
+/// and the source's own warnings to stderr, and buffers the first few to replay them to the application's loggers.
+/// Thread-safe.
 /// </summary>
 internal sealed class StartupLog : ILoggerFactory, ILogger
 {
-    /// <summary>Lower ids are the client's, which warns of every failed attempt.</summary>
+    /// <summary>
+    /// The first event id of this package. Lower ids belong to the client, which warns of every failed attempt.
+    /// </summary>
     private const int OwnEventIdMin = 4180;
 
     private const int KeptMax = 16;
