@@ -2,7 +2,9 @@ using System.Numerics;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The draws of one entity (link, disk, worker) in their order; others' draws do not move them.</summary>
+/// <summary>
+/// The sequence of random numbers of one entity (a link, disk or worker), independent of all other entities.
+/// </summary>
 internal sealed class ChanceSource(KeyedChance chance, ChanceStream stream, ulong entity)
 {
     private ulong _counter;
@@ -13,11 +15,13 @@ internal sealed class ChanceSource(KeyedChance chance, ChanceStream stream, ulon
 
     public bool Hits(int perMillion) => perMillion > 0 && chance.Hits(perMillion, stream, entity, _counter++);
 
-    /// <summary>From <paramref name="min"/> to <paramref name="max"/>, both included.</summary>
+    /// <summary>Draws a number from <paramref name="min"/> to <paramref name="max"/>, inclusive.</summary>
     public long Between(long min, long max) =>
         max <= min ? min : min + (long)Math.BigMul(Bits(), (ulong)(max - min + 1), out _);
 
-    /// <summary>An exponential distribution in whole numbers only, the same on every processor.</summary>
+    /// <summary>
+    /// Draws from an exponential distribution. Integer arithmetic gives the same result on every processor.
+    /// </summary>
     public long Exponential(long mean)
     {
         if (mean <= 0)
@@ -25,7 +29,8 @@ internal sealed class ChanceSource(KeyedChance chance, ChanceStream stream, ulon
             return 0;
         }
 
-        // -log2 of a number in (0, 1]: leading zeros, and the rest of the way in a straight line.
+        // Approximate -log2 of a number in (0, 1] as 16.16 fixed point: count leading zeros, and interpolate linearly
+        // between powers of two.
         var bits = Bits() | 1;
         var zeros = BitOperations.LeadingZeroCount(bits);
         var fraction = ((bits << zeros) >> 47) & 0xFFFF;
@@ -34,10 +39,10 @@ internal sealed class ChanceSource(KeyedChance chance, ChanceStream stream, ulon
         return (long)(((log2 * NaturalLog2) >> 16) * (ulong)mean >> 16);
     }
 
-    /// <summary>One of the places of a list.</summary>
+    /// <summary>Picks a random element.</summary>
     public T Pick<T>(IReadOnlyList<T> list) => list[Below(list.Count)];
 
-    /// <summary>Puts a list into an order of chance.</summary>
+    /// <summary>Shuffles a list in place (Fisher-Yates).</summary>
     public void Shuffle<T>(IList<T> list)
     {
         for (var i = list.Count - 1; i > 0; i--)

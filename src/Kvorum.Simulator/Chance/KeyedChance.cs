@@ -1,6 +1,8 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What a draw is for. Stable numbers: a seed replays only as long as they stay.</summary>
+/// <summary>
+/// Identifies an independent stream of random numbers. Changing these values changes the run of every seed.
+/// </summary>
 public enum ChanceStream : byte
 {
     Settings = 1,
@@ -21,8 +23,8 @@ public enum ChanceStream : byte
 }
 
 /// <summary>
-/// Randomness by key, not by order: each draw is a hash of (seed, stream, entity, counter). So removing one fault or
-/// operation from a plan shifts no other draw, which is what makes shrinking work.
+/// A counter-based random generator: each draw is a hash of (seed, stream, entity, counter). Removing one fault or
+/// operation from a plan therefore changes no other draw, which makes shrinking possible.
 /// </summary>
 public readonly record struct KeyedChance(ulong Seed)
 {

@@ -3,92 +3,100 @@ namespace Kvorum.Simulator;
 /// <summary>How a client's operation ended.</summary>
 public enum OperationOutcome
 {
-    /// <summary>Answered: the observations are there.</summary>
+    /// <summary>The client received a response, and the steps hold the observed results.</summary>
     Done = 0,
 
-    /// <summary>Surely without effect; never seen by anybody.</summary>
+    /// <summary>The operation definitely had no effect, so no client may observe it.</summary>
     NoEffect = 1,
 
-    /// <summary>A timeout, a broken connection, a crash: it may take effect at any time after its invocation.</summary>
+    /// <summary>
+    /// The operation timed out, or lost its connection or node. It may take effect at any time after its invocation.
+    /// </summary>
     Unknown = 2,
 }
 
 /// <summary>What one step of an operation does to one key.</summary>
 public enum StepKind
 {
-    /// <summary>Reads the value; <see cref="Step.Seen"/> tells what was found.</summary>
+    /// <summary>Reads the value into <see cref="Step.Seen"/>.</summary>
     Read = 0,
 
     /// <summary>Sets the value to <see cref="Step.Argument"/>.</summary>
     Write = 1,
 
-    /// <summary>Removes the key; seen: length 1 when there was one, else 0, and then no revision was used.</summary>
+    /// <summary>
+    /// Removes the key. The observed length is 1 if the key existed; otherwise it is 0, and no revision is consumed.
+    /// </summary>
     Delete = 2,
 
-    /// <summary>Appends <see cref="Step.Argument"/> to the key's list; seen: the length after it.</summary>
+    /// <summary>Appends <see cref="Step.Argument"/> to the key's list, and observes the new length.</summary>
     Append = 3,
 
     /// <summary>
-    /// Demands that the value equals <see cref="Step.Argument"/> (null: that the key is absent). When one of an
-    /// operation's compares fails, the operation changes nothing and is <see cref="Operation.Succeeded"/> = false.
+    /// Requires the value to equal <see cref="Step.Argument"/>, where null means an absent key. If any comparison
+    /// fails, the operation changes nothing and <see cref="Operation.Succeeded"/> is false.
     /// </summary>
     CompareValue = 4,
 
     /// <summary>
-    /// Makes the lease whose id is <see cref="Step.Key"/>, with <see cref="Step.Argument"/> seconds to live.
+    /// Grants the lease with id <see cref="Step.Key"/> and a TTL of <see cref="Step.Argument"/> seconds.
     /// </summary>
     Grant = 5,
 
-    /// <summary>Lets a lease live its whole time again.</summary>
+    /// <summary>Renews a lease for its full TTL.</summary>
     KeepAlive = 6,
 
-    /// <summary>Ends a lease, and the keys on it.</summary>
+    /// <summary>Revokes a lease, which deletes its keys.</summary>
     Revoke = 7,
 
-    /// <summary>Asks what there is of a lease.</summary>
+    /// <summary>Queries a lease.</summary>
     TimeToLive = 8,
 
     /// <summary>
-    /// Forgets what was superseded up to a revision, so many (<see cref="Step.Argument"/>) from the newest that the
-    /// client knows.
+    /// Compacts the history up to a revision. <see cref="Step.Argument"/> is that revision's offset from the newest one
+    /// that the client knows.
     /// </summary>
     Compact = 9,
 
-    /// <summary>Reads what the key was at a revision, given as that of <see cref="Compact"/>.</summary>
+    /// <summary>
+    /// Reads the key at a revision, which is given as an offset from the newest one that the client knows.
+    /// </summary>
     ReadAt = 10,
 }
 
-/// <summary>What a step found.</summary>
+/// <summary>The result that a client observed for a step.</summary>
 /// <param name="Value">The value; null when the key is absent. A list is the JSON text of its items.</param>
-/// <param name="ModRevision">The revision that wrote it; 0 when absent or not told.</param>
-/// <param name="Length">Append: items in the list after it. Delete: keys removed. Else 0.</param>
+/// <param name="ModRevision">The revision that wrote the value; 0 if absent or not reported.</param>
+/// <param name="Length">The list's length after an append, or the number of deleted keys; otherwise 0.</param>
 public readonly record struct Observation(string? Value, long ModRevision, long Length);
 
-/// <summary>One step of an operation. An operation's steps take effect in order and at one moment.</summary>
+/// <summary>One step of an operation. An operation's steps take effect in order and atomically.</summary>
 /// <param name="Argument">What is written, appended or expected; null for reads, deletes and "absent".</param>
-/// <param name="Seen">What was answered; null when there is no answer.</param>
+/// <param name="Seen">The observed result; null if there was no response.</param>
 public sealed record Step(StepKind Kind, string Key, string? Argument, Observation? Seen)
 {
-    /// <summary>The lease that a write puts its key on; 0 for none.</summary>
+    /// <summary>The lease that a write attaches its key to; 0 for none.</summary>
     public long Lease { get; init; }
 
     /// <summary>The time to live of a write that is an operation's only step; 0 for none.</summary>
     public long TtlSeconds { get; init; }
 
-    /// <summary>The revision that was asked for; 0 before it was.</summary>
+    /// <summary>The revision to compact or read at; 0 until the client has resolved the planned offset.</summary>
     public long Revision { get; init; }
 }
 
-/// <summary>One operation of one client, from invocation to answer: what every judge reads.</summary>
-/// <param name="Number">Its place in the history, from 0.</param>
-/// <param name="Client">Each client has at most one operation under way.</param>
+/// <summary>One client operation, from invocation to response. The history checkers take a list of these.</summary>
+/// <param name="Number">The operation's zero-based index in the history.</param>
+/// <param name="Client">The client's number. Each client has at most one operation in flight.</param>
 /// <param name="Invoked">Virtual time in microseconds, taken before the request was sent.</param>
-/// <param name="Returned">Taken after the answer was received; <see cref="long.MaxValue"/> when unknown.</param>
+/// <param name="Returned">
+/// Virtual time after the response was received; <see cref="long.MaxValue"/> if the outcome is unknown.
+/// </param>
 /// <param name="Revision">
-/// The revision at which it says it took effect (a read: the revision it read at); 0 when not told.
+/// The revision at which a write took effect or a read was served, according to the response; 0 if not reported.
 /// </param>
 /// <param name="IsWrite">Whether it may change something.</param>
-/// <param name="IsLocal">A read that asked for no freshness: judges of real time leave it out.</param>
+/// <param name="IsLocal">Whether it is a possibly stale read, which is exempt from real-time checks.</param>
 /// <param name="Succeeded">False when a compare failed; true otherwise. Meaningless unless Done.</param>
 public sealed record Operation(
     int Number,

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The one history of the run: the first commit of an index writes it, every later one is held against it (R4). Each
-/// entry remembers in which term it was committed, which is what leader completeness (R3) needs.
+/// The reference copy of the committed log. The first commit of an index defines its entry, and later commits must
+/// agree (R4). The term of each commit is kept for the check of leader completeness (R3).
 /// </summary>
 internal sealed class CommittedList
 {
@@ -16,10 +16,10 @@ internal sealed class CommittedList
 
     public Term TermAt(LogIndex index) => _items[(int)index.Value - 1].Term;
 
-    /// <summary>Committed for the first time.</summary>
+    /// <summary>Records an entry when the first node commits it.</summary>
     public void Add(Term term, ulong chain, Term commitTerm) => _items.Add(new Item(term, chain, commitTerm));
 
-    /// <summary>R4: a node commits a prefix that others committed before.</summary>
+    /// <summary>R4: checks that the prefix which a node commits matches the entries committed earlier.</summary>
     public string? Compare(int node, LogImage log, LogIndex commit)
     {
         var index = LogIndex.Min(commit, Last);
@@ -39,8 +39,8 @@ internal sealed class CommittedList
     }
 
     /// <summary>
-    /// R3, leader completeness (paper §5.4.3): a leader of a term has every entry that was committed in an earlier one.
-    /// What was committed in its own or a later term it may lack: so "every committed entry" would be false.
+    /// R3, leader completeness (paper §5.4.3): a leader has every entry that was committed in an earlier term. It may
+    /// lack entries that were committed in its own or a later term.
     /// </summary>
     public string? CheckLeader(int node, Term term, LogImage log)
     {

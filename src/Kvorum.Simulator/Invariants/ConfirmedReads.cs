@@ -3,9 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K1 at its root, one replica's part: a read is answered only after a majority has confirmed, by answers to heartbeats
-/// that were sent after the read was asked for, that this replica still leads (thesis §6.4). Clocks prove nothing, and
-/// neither do answers to earlier rounds.
+/// Checks a precondition of linearizable reads (K1) on one replica: a leader serves a read only after a majority has
+/// acknowledged a heartbeat sent after the request (thesis §6.4). Clocks and earlier rounds do not count.
 /// </summary>
 internal sealed class ConfirmedReads
 {
@@ -14,9 +13,9 @@ internal sealed class ConfirmedReads
     private (int Life, Term Term) _lead;
     private ulong _lastSent;
 
-    /// <summary>A leader took a step.</summary>
+    /// <summary>Checks the reads that a leader accepted in one Raft step.</summary>
     /// <param name="before">The membership before the newest change; null when that is not known.</param>
-    /// <returns>What is wrong; null for nothing.</returns>
+    /// <returns>A description of the violation, or null.</returns>
     public string? Check(
         int node, int life, Term term, Membership membership, Membership? before, Input input, Effects effects)
     {
@@ -49,7 +48,7 @@ internal sealed class ConfirmedReads
                 _asked.TryAdd((0, barrier.RequestId), _lastSent);
                 break;
             case Receive { Message: ReadIndexRequest request }:
-                _asked.TryAdd((request.From.Value, request.RequestId), _lastSent); // A copy asks for nothing new.
+                _asked.TryAdd((request.From.Value, request.RequestId), _lastSent); // A duplicate keeps its round.
                 break;
             case Receive { Message: HeartbeatReply reply } when reply.Term == term:
                 _replies[reply.From.Value] = Math.Max(

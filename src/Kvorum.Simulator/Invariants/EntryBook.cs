@@ -10,8 +10,8 @@ internal sealed class EntryBook
 {
     private readonly Dictionary<ulong, ulong> _chains = new() { [0] = 0 };
 
-    /// <summary>A node has this entry after this prefix.</summary>
-    /// <returns>What is wrong; null for nothing.</returns>
+    /// <summary>Records an entry's prefix hash, or compares it with the hash recorded earlier.</summary>
+    /// <returns>A description of the violation, or null.</returns>
     public string? Add(int node, EntryId id, ulong chain)
     {
         var key = KeyOf(id);
@@ -28,6 +28,6 @@ internal sealed class EntryBook
 
     public bool TryFind(EntryId id, out ulong chain) => _chains.TryGetValue(KeyOf(id), out chain);
 
-    /// <summary>Runs are short: 2^24 terms and 2^40 entries are never reached.</summary>
+    /// <summary>Packs term and index into 64 bits. No run reaches 2^24 terms or 2^40 entries.</summary>
     private static ulong KeyOf(EntryId id) => (id.Term.Value << 40) | id.Index.Value;
 }

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K1 at its root: a read barrier is confirmed at an index that covers everything that was committed anywhere when the
-/// read was asked for (thesis §6.4).
+/// Checks a precondition of linearizable reads (K1): a read index covers every entry that any node had committed when
+/// the read was requested (thesis §6.4).
 /// </summary>
 internal sealed class FreshReads
 {

@@ -8,10 +8,12 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
 {
-    /// <summary>By leader and learner: the leader's last index at each tick since the learner keeps up.</summary>
+    /// <summary>
+    /// For each leader and learner, the leader's last index at every tick for which the learner has been keeping up.
+    /// </summary>
     private readonly Dictionary<(int Leader, NodeId Learner), (Term Term, List<LogIndex> Ends)> _streaks = [];
 
-    /// <summary>The round under way, and those that promotion requires.</summary>
+    /// <summary>The time allowed for a promotion: the current catch-up round plus the required rounds.</summary>
     private int TicksMax => (RaftNode.PromotionRounds + 1) * (settings.ElectionTicks + settings.HeartbeatTicks);
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)

@@ -4,30 +4,37 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// L1, by the ticks of the leader that proposes the end of a lease: it does so when the time to live and an election
-/// timeout are over since it heard of the last renewal. A change of leaders puts the end off by an election timeout,
-/// not by a whole life: else a lease would live for as long as leaders come and go. Only an outage puts it off by more,
-/// and L2 says that it must: after an outage longer than its time to live, a lease gets time to be renewed.
-/// A stalled apply is such an outage, and L3 says that no lease runs out during its first one.
-/// L4: a renewal that is acknowledged before it is applied succeeds, with that time to live.
+/// Checks lease expiry, measured in ticks of the leader that proposes it.
+/// L1: a lease expires one TTL plus one election timeout after the leader applied its last renewal. A leader change
+/// extends it by only an election timeout, or repeated elections would keep it alive forever.
+/// L2: after an outage longer than its TTL, a lease gets time to be renewed.
+/// L3: a stall in applying entries counts as an outage, and no lease expires during its first stall.
+/// L4: a renewal that is acknowledged before it is applied succeeds, with the acknowledged TTL.
 /// </summary>
 internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 {
     private readonly NodeTime?[] _nodes = new NodeTime?[SimSettings.PlacesMax + 1];
     private readonly Dictionary<long, long> _seconds = [];
 
-    /// <summary>Leases that a checkpoint has shortened, and with them their time after an outage.</summary>
+    /// <summary>
+    /// Leases whose remaining TTL was checkpointed. They get less time after an outage, so L2 skips them.
+    /// </summary>
     private readonly HashSet<long> _checkpointed = [];
 
-    /// <summary>By log index, the time to live that a node has promised or applied; 0 for a refusal.</summary>
+    /// <summary>
+    /// The TTL that a node acknowledged or applied for the renewal at each log index; 0 for a refusal.
+    /// </summary>
     private readonly Dictionary<LogIndex, long> _renewals = [];
 
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered) => Begin(node);
 
-    /// <summary>A process counts its ticks from the start.</summary>
+    /// <summary>Resets a node's tick count when its process starts.</summary>
     public void Begin(int node) => _nodes[node] = new NodeTime();
 
-    /// <summary>A leader without space cannot renew, and a jump of its clock may look like a pause.</summary>
+    /// <summary>
+    /// Treats a full disk or a clock jump as a possible outage: a leader without disk space cannot renew leases, and a
+    /// clock jump may look like a pause.
+    /// </summary>
     public override void Struck(Fault fault)
     {
         if (fault.Kind is FaultKind.DiskFull or FaultKind.NoSpace or FaultKind.ClockJump)
@@ -91,7 +98,7 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <param name="term">The one that the node leads; 0 when it does not.</param>
+    /// <param name="term">The term in which the node is leader; 0 if it is not leader.</param>
     public void Ticked(
         int node, ulong term, bool hasLeader = true, LogIndex commit = default, LogIndex applied = default)
     {
@@ -102,7 +109,10 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <summary>It may propose before the first tick of its term: what it held back since an earlier one.</summary>
+    /// <summary>
+    /// Records that a node is leader. A leader may propose an expiry, held back from an earlier term, before its first
+    /// tick in the new term.
+    /// </summary>
     public void Led(int node, ulong term) => _nodes[node]?.Lead(term);
 
     public void Proposed(int node, LeaseExpire expire)
@@ -112,7 +122,7 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
             return;
         }
 
-        // One election timeout is the shipped margin; another one, the proposal may wait for its turn.
+        // Allow two election timeouts: one is the production margin, and one covers queueing of the proposal.
         var life = seconds * 1_000_000 / settings.TickMicroseconds;
         var due = Math.Max(time.HeardAt(expire.Id) + life, time.LeadsSince) + (2 * settings.ElectionTicks);
         due = time.GapEnd is { } gapEnd ? Math.Max(due, gapEnd + life + (2 * settings.ElectionTicks)) : due;
@@ -150,7 +160,7 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         return grant.Id;
     }
 
-    /// <summary>The time of one process, in its own ticks.</summary>
+    /// <summary>Tracks the renewals and outages that one process has seen, in its own ticks.</summary>
     private sealed class NodeTime
     {
         private readonly Dictionary<long, (long Tick, LogIndex Index)> _heardAt = [];
@@ -161,20 +171,27 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 
         public ulong Term { get; private set; }
 
-        /// <summary>The last tick that ended what the node may take for an outage: no leader, or a pause.</summary>
+        /// <summary>
+        /// The tick that ended the last gap: a pause or leaderless period, which the node may treat as an outage.
+        /// </summary>
         public long? GapEnd { get; private set; }
 
-        /// <summary>Until this time of the world every tick counts as the end of a gap.</summary>
+        /// <summary>Until this virtual time, every tick counts as the end of a possible outage.</summary>
         public long GapUntil { get; set; }
 
-        /// <summary>That gap, in ticks without a leader; the gap or the snapshot before it.</summary>
+        /// <summary>
+        /// The last gap in service: its length, its end as a tick and as virtual time, and the tick of the previous
+        /// gap's end or snapshot restore.
+        /// </summary>
         public (long Ticks, long End, long EndTime, long GapEndBefore) Outage { get; private set; }
 
         public long Now { get; private set; }
 
         public long LeadsSince { get; private set; }
 
-        /// <summary>How long it has been applying what was committed at one moment.</summary>
+        /// <summary>
+        /// The number of ticks for which the applied index has been below the last sampled commit index.
+        /// </summary>
         public long StallTicks { get; private set; }
 
         public void Tick(ulong term, LogIndex commit, LogIndex applied)
@@ -206,7 +223,9 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
             }
         }
 
-        /// <summary>It begins anew with what a snapshot says, without any times.</summary>
+        /// <summary>
+        /// Discards the renewal times when the node restores a snapshot, which does not contain them.
+        /// </summary>
         public void ForgetAll()
         {
             _heardAt.Clear();
@@ -217,11 +236,11 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
 
         public long HeardAt(long lease) => _heardAt.TryGetValue(lease, out var heard) ? heard.Tick : _restoredAt;
 
-        /// <summary>No gap has ended since the node applied the renewal that the expiry names.</summary>
+        /// <summary>Whether no outage has ended since the node applied the renewal that the expiry refers to.</summary>
         public bool IsUnextended(LeaseExpire expire) => _heardAt.TryGetValue(expire.Id, out var heard)
             && heard.Index.Value == expire.RenewedAt && heard.Tick > GapEnd.GetValueOrDefault();
 
-        /// <summary>It is proposed again when nothing comes of it.</summary>
+        /// <summary>Records a proposed expiry. Returns false if it is a retry of an earlier proposal.</summary>
         public bool IsFirst(LeaseExpire expire) => _proposed.Add(expire);
     }
 }

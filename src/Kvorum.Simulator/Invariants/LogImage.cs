@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A log as identities: for each index the term, and a hash chained over everything up to there, so that two equal
-/// chains at an index mean two equal prefixes. What lies before the start is covered by a snapshot.
+/// A model of a log that stores each entry's term and a chained hash of all entries up to it. Equal hashes at an index
+/// imply equal prefixes. Entries before the start are covered by a snapshot.
 /// </summary>
 internal sealed class LogImage
 {
@@ -20,7 +20,7 @@ internal sealed class LogImage
 
     private LogIndex LastIndex => Start.Index.Plus((ulong)_count);
 
-    /// <summary>The chain after one more entry.</summary>
+    /// <summary>Extends a chained hash by one entry.</summary>
     public static ulong Link(ulong chain, in LogEntry entry)
     {
         var hash = new StateHash(chain);
@@ -29,7 +29,7 @@ internal sealed class LogImage
         return hash.Value;
     }
 
-    /// <summary>The log is empty and goes on after an entry.</summary>
+    /// <summary>Empties the log, so that the next entry follows <paramref name="start"/>.</summary>
     public void Reset(EntryId start, ulong chain)
     {
         Start = start;
@@ -53,20 +53,22 @@ internal sealed class LogImage
     /// <summary>Whether an entry can be added at this index: not before the log, and without a gap.</summary>
     public bool Reaches(LogIndex index) => index > Start.Index && index <= LastIndex.Next;
 
-    /// <summary>The chain up to an index of [start, last].</summary>
+    /// <summary>The chained hash up to an index, which must be in [start, last].</summary>
     public ulong ChainAt(LogIndex index) =>
         index == Start.Index ? _startChain : _entries[(int)(index.Value - Start.Index.Value - 1)].Chain;
 
-    /// <summary>The term at an index of [start, last].</summary>
+    /// <summary>The term at an index, which must be in [start, last].</summary>
     public Term TermAt(LogIndex index) => index == Start.Index
         ? Start.Term
         : new Term(_entries[(int)(index.Value - Start.Index.Value - 1)].Term);
 
-    /// <summary>Whether the log has exactly this prefix; what a snapshot covers counts as had.</summary>
+    /// <summary>
+    /// Whether the log has the prefix with this hash. A prefix covered by the snapshot always matches.
+    /// </summary>
     public bool Has(LogIndex index, ulong chain) =>
         index < Start.Index || (index <= LastIndex && ChainAt(index) == chain);
 
-    /// <summary>Whether the entry is there, its start included.</summary>
+    /// <summary>Whether the entry is in the log or equals <see cref="Start"/>.</summary>
     public bool Contains(EntryId id) =>
         id.Index >= Start.Index && id.Index <= LastIndex && TermAt(id.Index) == id.Term;
 

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R9: no entry at or below the commit index is replaced, a snapshot ends at or below it, log and snapshot meet without
-/// a gap, and a log that agrees with a snapshot is not cut for it (paper §7, Fig. 13).
+/// R9: no committed entry is replaced, a snapshot covers only committed entries, log and snapshot meet without a gap,
+/// and installing a snapshot does not discard a log that agrees with it (paper §7, Fig. 13).
 /// </summary>
 internal static class LogKeepsCommitted
 {
@@ -44,7 +44,10 @@ internal static class LogKeepsCommitted
             : $"Node {node} has a snapshot up to {last}, and a log with another entry there: it ends at {log.Last}.";
     }
 
-    /// <summary>The replica believes to have what its effects said, and begins where its log has that entry.</summary>
+    /// <summary>
+    /// Checks that the replica's last entry matches the writes it issued, and that its log starts after a committed
+    /// entry of that log.
+    /// </summary>
     public static string? CheckEnds(int node, LogImage log, in ReplicaView view)
     {
         if (view.Last != log.Last)

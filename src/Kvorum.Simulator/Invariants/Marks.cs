@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Counts interesting states that were reached, so that one can tell what the runs do not reach.</summary>
+/// <summary>Counts how often a run reaches each interesting state, to reveal gaps in coverage.</summary>
 internal sealed class Marks(SimSettings settings) : WorldObserver
 {
     private readonly SimCounters _counts = new();
@@ -13,7 +13,7 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
 
     public IReadOnlyDictionary<string, long> ToDictionary() => _counts.ToDictionary();
 
-    /// <summary>Something worth seeing that is not seen in a single step.</summary>
+    /// <summary>Counts a state that the caller detects, because a single Raft step does not show it.</summary>
     public void ReachIf(bool isReached, string name) => MarkIf(isReached, name);
 
     public override void WriteWaits(Node.LoadResource resource) =>

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R8: a leader appends a membership only when the one before it is committed and an entry of its own term is (the bug
-/// of 2015 in single-server changes), and majorities of the two always share a voter.
+/// R8: a leader appends a membership only after committing the previous one and an entry of its own term (the 2015 bug
+/// in single-server changes). Majorities of consecutive memberships always overlap.
 /// </summary>
 internal static class MembershipSteps
 {
@@ -30,7 +30,9 @@ internal static class MembershipSteps
                 + "majorities may not overlap.";
     }
 
-    /// <summary>Some set of voters that both need a majority of, or two sets that differ by one voter.</summary>
+    /// <summary>
+    /// Whether quorums must overlap, because the two memberships have voter sets that differ by at most one node.
+    /// </summary>
     private static bool Overlap(Membership before, Membership after) =>
         Differ(before.Voters, after.Voters) <= 1
         || (after.IsJoint && Differ(before.Voters, after.OutgoingVoters) <= 1)

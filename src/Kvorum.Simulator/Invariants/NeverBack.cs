@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R5: in one life of a node term, commit index and applied index never fall, a leader only appends, and a peer's match
-/// index never falls in one leader's term and stays below the next index.
+/// R5: until a node restarts, its term and commit index never decrease. A leader only appends, and within its term a
+/// peer's match index never decreases and stays below the next index.
 /// </summary>
 internal static class NeverBack
 {
@@ -26,7 +26,7 @@ internal static class NeverBack
             : null;
     }
 
-    /// <summary>A leader replaces no entry of its log.</summary>
+    /// <summary>Checks that a leader does not overwrite its own log.</summary>
     public static string? CheckAppend(int node, in ReplicaView before, in ReplicaView after, EntryId first)
     {
         var leads = before.Role is Role.Leader && after.Role is Role.Leader && before.Term == after.Term;
@@ -35,7 +35,7 @@ internal static class NeverBack
             : null;
     }
 
-    /// <summary>R6: a match index rises by what that peer says in the leader's own term, by nothing else.</summary>
+    /// <summary>R6: a match index increases only on a reply from that peer in the leader's current term.</summary>
     public static string? CheckClaimTerm(
         int node, ulong peer, LogIndex before, LogIndex match, Term term, Input input)
     {
@@ -47,7 +47,7 @@ internal static class NeverBack
                 + $"{said?.GetType().Name ?? input.GetType().Name} of term {said?.Term}.";
     }
 
-    /// <param name="mayForget">The peer's memory was lost, so that what it acknowledged is void.</param>
+    /// <param name="mayForget">Whether the peer has lost its data, which voids its acknowledgements.</param>
     public static string? CheckMatch(
         int node, ulong peer, LogIndex before, LogIndex match, LogIndex next, bool mayForget)
     {

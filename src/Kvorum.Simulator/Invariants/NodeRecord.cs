@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What the rules remember of one node.</summary>
+/// <summary>The state that the invariant checks track for one node.</summary>
 internal sealed class NodeRecord
 {
     private readonly Queue<DurableStep> _unsynced = new();
@@ -11,19 +11,20 @@ internal sealed class NodeRecord
     private LogIndex _older;
     private LogImage? _before;
 
-    /// <summary>The log as the replica's steps made it.</summary>
+    /// <summary>The log that results from all writes the replica has issued, synced or not.</summary>
     public LogImage Log { get; } = new();
 
-    /// <summary>The part of it that was synced.</summary>
+    /// <summary>The log as of the last completed sync.</summary>
     public LogImage Durable { get; } = new();
 
     public bool IsRunning { get; set; }
 
-    /// <summary>A fault destroyed something that was durable here.</summary>
+    /// <summary>Whether a fault has destroyed durable data on this node.</summary>
     public bool IsDamaged { get; private set; }
 
     /// <summary>
-    /// It was one place of the disk, once: what was synced before the newest write to the log can be told from it.
+    /// Whether the disk was damaged only once and in one location. The node must then detect any loss of log data that
+    /// was synced before its newest write.
     /// </summary>
     public bool IsDamagedOnce { get; private set; }
 
@@ -32,19 +33,21 @@ internal sealed class NodeRecord
 
     public ReplicaView View { get; set; }
 
-    /// <summary>The newest term in which it led in this life.</summary>
+    /// <summary>The last term in which the node was leader since its latest start.</summary>
     public Term LedTerm { get; set; }
 
     /// <summary>Match indexes of its peers in <see cref="LedTerm"/>, by id.</summary>
     public Dictionary<ulong, LogIndex> Matches { get; } = [];
 
-    /// <summary>What it did for readers while it led.</summary>
+    /// <summary>Checks the reads that the node serves as leader.</summary>
     public ConfirmedReads Reads { get; } = new();
 
-    /// <summary>The state machine of this life.</summary>
+    /// <summary>The state machine of the node's current process.</summary>
     public KvMachine? Machine { get; set; }
 
-    /// <summary>Its state came from a snapshot and was not compared with a replay yet.</summary>
+    /// <summary>
+    /// Whether the state was restored from a snapshot and has yet to be compared with a replay of the log.
+    /// </summary>
     public bool IsRestored { get; set; }
 
     public LogIndex Applied { get; set; }
@@ -52,20 +55,22 @@ internal sealed class NodeRecord
     /// <summary>The membership in force: the newest one in the log, committed or not (thesis §4.1).</summary>
     public Membership Membership => _memberships[^1].Membership;
 
-    /// <summary>The membership last compared: as the replica has it, and as its log says.</summary>
+    /// <summary>
+    /// The replica's membership when it was last compared with the one in its log, <see cref="Expected"/>.
+    /// </summary>
     public Membership? Seen { get; set; }
 
     public Membership? Expected { get; set; }
 
     public LogIndex MembershipIndex => _memberships[^1].Index;
 
-    /// <summary>The one before it; null when that is not known.</summary>
+    /// <summary>The membership that preceded the current one; null if unknown.</summary>
     public (LogIndex Index, Membership Membership)? MembershipBefore =>
         _memberships.Count > 1 ? _memberships[^2] : null;
 
     /// <summary>
-    /// Whether it has the entry on its disk; what a loss beyond tolerance took counts as had: an answer that left
-    /// before may still be counted.
+    /// Whether the node has synced the entry. An entry destroyed by a fault beyond the cluster's tolerance still
+    /// counts, because the leader may count an acknowledgement that was sent earlier.
     /// </summary>
     public bool HasSynced(LogIndex index, ulong chain) =>
         Durable.Has(index, chain) || _before?.Has(index, chain) == true;
@@ -99,7 +104,7 @@ internal sealed class NodeRecord
         }
     }
 
-    /// <summary>A write was asked for; it counts from its sync on.</summary>
+    /// <summary>Queues a log write, which is added to <see cref="Durable"/> once it is synced.</summary>
     public void Ask(WriteId write, bool isReset, EntryId id, ulong chain) =>
         _unsynced.Enqueue(new DurableStep(write, isReset, id, chain));
 
@@ -126,10 +131,10 @@ internal sealed class NodeRecord
     }
 
     /// <summary>
-    /// How far the log on the disk cannot differ from what was synced: a write under way when the process ended may
-    /// have replaced its tail.
+    /// Returns the end of the log prefix that must survive a restart, and discards the unsynced writes. A write in
+    /// flight when the process ended may have replaced the entries after that prefix.
     /// </summary>
-    /// <param name="withoutNewest">Without what the newest sync brought.</param>
+    /// <param name="withoutNewest">Whether to exclude the entries of the most recent sync.</param>
     public (LogIndex Index, ulong Chain) SurelySynced(bool withoutNewest)
     {
         var index = withoutNewest ? LogIndex.Min(_older, Durable.Last.Index) : Durable.Last.Index;
@@ -143,7 +148,7 @@ internal sealed class NodeRecord
         return index < Durable.Start.Index ? default : (index, Durable.ChainAt(index));
     }
 
-    /// <summary>A process began.</summary>
+    /// <summary>Resets the per-process state when the node starts.</summary>
     public void Begin(in ReplicaView view, RecoveredState recovered)
     {
         Life++;

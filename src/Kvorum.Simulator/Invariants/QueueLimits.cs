@@ -2,7 +2,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Q1: what a replica holds and sends stays within the stated limits.</summary>
+/// <summary>Q1: a replica's queues, log memory and messages stay within their configured limits.</summary>
 internal sealed class QueueLimits(SimSettings settings)
 {
     public string? CheckLeader(int node, LeaderState lead)

@@ -1,7 +1,7 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// V2: a whole majority with whatever is broken beside it settles on a leader, and then there are no more elections.
+/// V2: a healthy majority settles on a leader and then holds no more elections, even if other nodes are faulty.
 /// </summary>
 internal sealed class QuietAfterSettling
 {
@@ -12,8 +12,10 @@ internal sealed class QuietAfterSettling
     private int _elections;
     private int _priority;
 
-    /// <summary>The majority is whole from now on, or it is over.</summary>
-    /// <param name="settledAt">When it must have settled; <see cref="long.MaxValue"/> when it need not.</param>
+    /// <summary>Restarts the count of elections at the beginning of a phase.</summary>
+    /// <param name="settledAt">
+    /// The time from which leadership must be stable; <see cref="long.MaxValue"/> disables the check.
+    /// </param>
     public void Begin(long settledAt)
     {
         _settledAt = settledAt;
@@ -22,7 +24,7 @@ internal sealed class QuietAfterSettling
 
     public string? Elected(int node, ulong term, long now, int priority = 0)
     {
-        // A step up in priority may come late, after a member that flapped has proved itself.
+        // Leadership may move to a member of higher priority late, once a flapping member has become stable.
         var isStepUp = priority > _priority;
         _priority = priority;
         if (now < _settledAt || isStepUp || ++_elections <= ElectionsMax)

@@ -5,15 +5,16 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Q1: every replica has the quotas that the log has set, and their use is what a recount of its keys and leases gives.
-/// Q2: no use grows beyond its limit. Q3: a refusal names a limit that is in force and that the command could pass.
+/// Q1: every replica has the quotas set by the log, and its usage counters match a recount of its keys and leases.
+/// Q2: usage never grows beyond its limit.
+/// Q3: a refusal names a limit that is in force and that the command could exceed.
 /// </summary>
 internal sealed class QuotaRules(Marks marks) : WorldObserver
 {
     private readonly List<(LogIndex Index, Quota Quota)> _changes = [];
     private readonly KvMachine?[] _machines = new KvMachine?[SimSettings.PlacesMax + 1];
 
-    /// <summary>What each node was last seen to hold. For lookups only.</summary>
+    /// <summary>The last observed usage on each node. Used for lookups only, never enumerated.</summary>
     private readonly Dictionary<(int Node, QuotaResource, string Subject), long> _seen = [];
 
     private LogIndex _highest;
@@ -90,7 +91,9 @@ internal sealed class QuotaRules(Marks marks) : WorldObserver
         }
     }
 
-    /// <param name="mayJump">The limits have changed, or the state was replaced, since the node was last seen.</param>
+    /// <param name="mayJump">
+    /// Whether the limits changed or the state was replaced since the last check, so that usage may exceed a limit.
+    /// </param>
     private void Check(int node, bool mayJump)
     {
         if (_machines[node] is not { } machine)

@@ -2,7 +2,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What the rules look at of a replica after a step; small, so that a test can make one up.</summary>
+/// <summary>
+/// The replica state that invariants inspect after a step. It is small so that tests can construct it.
+/// </summary>
 internal readonly record struct ReplicaView(Role Role, Term Term, LogIndex Commit, EntryId LogStart, EntryId Last)
 {
     public static ReplicaView Of(RaftNode raft) =>

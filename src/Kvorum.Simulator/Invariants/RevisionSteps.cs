@@ -4,14 +4,16 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K2: each command that changes something makes the next revision, every other leaves it. Revisions are never reused.
+/// K2: a command that changes keys increments the revision, and any other command leaves it unchanged.
 /// </summary>
 internal sealed class RevisionSteps
 {
-    /// <summary>etcd's counting: an empty store is at revision 1.</summary>
+    /// <summary>The expected current revision. As in etcd, an empty store is at revision 1.</summary>
     public long Newest { get; private set; } = 1;
 
-    /// <param name="isRepeated">An answer given before, with its revision of then.</param>
+    /// <param name="isRepeated">
+    /// Whether the result is a session's cached response, which has its original revision, or a session error.
+    /// </param>
     public string? Applied(LogIndex index, Command command, in CommandResult result, bool isRepeated)
     {
         if (isRepeated)

@@ -4,9 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The invariants of every run, checked after each event for the node it touched. The rules stand in classes of their
-/// own; here is what they share: a mirror of every log and of what is synced of it, and the one list of what is
-/// committed.
+/// Checks the invariants after each event, for the affected node. Most invariants have their own class. This one holds
+/// their shared state: a copy of each node's log and of its synced part, and the list of committed entries.
 /// </summary>
 internal sealed class Rules(SimSettings settings) : WorldObserver
 {
@@ -70,7 +69,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <summary>Time passed, and nothing came of it that any rule is about.</summary>
+    /// <summary>Whether a step had no effects that an invariant checks.</summary>
     private static bool IsNothing(Effects effects) =>
         effects.Write == WriteId.None && effects.Send.Count == 0 && effects.SendAfterSync.Count == 0
         && effects.Apply.Count == 0 && effects.Reads.Count == 0 && effects.Events.Count == 0;
@@ -138,7 +137,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
 
     public override void PhaseBegan(SimPhase phase)
     {
-        // As long as the run gives the majority to elect and settle, half of it.
+        // Leadership must be stable after half the time that the run gives the majority to elect and settle.
         var settles = 5L * settings.ElectionTicks * settings.TickMicroseconds + 5_000_000;
         _quiet.Begin(phase is SimPhase.Liveness ? Now + settles : long.MaxValue);
         if (phase is not SimPhase.Ended)
@@ -150,7 +149,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         {
             if (!_members.Membership.Contains(new NodeId((ulong)node)))
             {
-                continue; // Nobody waited for it.
+                continue; // The run does not wait for non-members to catch up.
             }
 
             if (RecordOf(node) is { IsRunning: true, Machine: { } machine })
@@ -162,7 +161,9 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
 
     public override void Answered(Operation operation) => Check("R10", _state.Acknowledged(operation));
 
-    /// <summary>A node recovered: its log is what its disk gave back.</summary>
+    /// <summary>
+    /// Checks the log that a starting node recovered from its disk, and rebuilds the copy of that log.
+    /// </summary>
     internal void Started(int node, in ReplicaView view, RecoveredState recovered)
     {
         var record = RecordOf(node);
@@ -198,7 +199,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
 
         if (view.Last != record.Log.Last && _entries.TryFind(view.LogStart, out chain))
         {
-            record.Log.Reset(view.LogStart, chain); // A snapshot was installed, and then came the crash.
+            record.Log.Reset(view.LogStart, chain); // The node crashed after installing a snapshot.
         }
 
         Check("R4", _committed.Compare(node, record.Log, recovered.Applied));
@@ -206,22 +207,22 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
     }
 
     /// <summary>
-    /// A node whose disk was damaged in one place finds it, and then gives up its vote or does not start; only what was
-    /// written last nobody can know to be missing.
+    /// Whether the node must still have its synced entries. A node with damage in one location must detect it, and then
+    /// stop voting or refuse to start. Only the loss of the newest write is undetectable.
     /// </summary>
     private static bool MustHaveKept(NodeRecord record, RecoveredState recovered) =>
         !record.IsDamaged || (record.IsDamagedOnce && recovered.MayVote);
 
     /// <summary>
-    /// A received snapshot ends with a committed entry, and the log had another one there: nothing of it from there on
-    /// can be committed, and a start finishes what the crash cut short (paper §7).
+    /// Whether a received snapshot ends at a committed entry that conflicts with the durable log. The log from there on
+    /// cannot be committed, so recovery may discard it to finish the interrupted installation (paper §7).
     /// </summary>
     private bool IsReplacedBy(LogImage durable, EntryId start, ulong chain) =>
         start.Index > durable.Start.Index && start.Index <= durable.Last.Index
         && durable.ChainAt(start.Index) != chain
         && start.Index <= _committed.Last && _committed.ChainAt(start.Index) == chain;
 
-    /// <summary>A replica took a step.</summary>
+    /// <summary>Checks the Raft invariants after one step of a replica.</summary>
     internal void Stepped(int node, in ReplicaView view, Input input, Effects effects)
     {
         var record = RecordOf(node);
@@ -254,7 +255,8 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
 
         if (view.Commit > before.Commit)
         {
-            // What a leader changes by itself it appends after it counted; what it is asked for, before.
+            // A leader appends a requested membership change before it counts acknowledgements, and an automatic one
+            // afterwards.
             var isAsked = input is ChangeMembers or Receive { Message: ChangeRequest };
             OnCommitted(node, record, view, isAsked ? record.Membership : inForce);
         }
@@ -301,7 +303,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         var log = record.Log;
         if (effects.LogStart is { } start)
         {
-            // The first step after a crash between snapshot and log writes what recovery already did.
+            // After a crash between saving a snapshot and resetting the log, the first step repeats recovery's reset.
             Check("R9", log.Start == start ? null : LogKeepsCommitted.CheckReset(node, log, record.View.Commit, start));
             if (!_entries.TryFind(start, out var startChain))
             {
@@ -312,7 +314,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
             record.Ask(effects.Write, true, start, startChain);
             if (input is SnapshotInstalled)
             {
-                // The snapshot was durable before the replica heard of it, and recovery lets it win over an older log.
+                // The snapshot is already durable, and recovery prefers it to an older log.
                 record.Durable.Reset(start, startChain);
             }
         }
@@ -333,7 +335,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         Check("R5", NeverBack.CheckAppend(node, record.View, view, first.Id));
         if (!log.Reaches(first.Index))
         {
-            return; // Reported just now.
+            return; // The R9 check above has reported this.
         }
 
         record.CutMemberships(first.Index);
@@ -406,7 +408,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         Check("R6", SyncedOnQuorum.Check(
             node, commit, inForce, voter => RecordOf((int)voter.Value).HasSynced(commit, chain)));
 
-        // Who leads a later term already must have it as well.
+        // Any current leader of a later term must also have the newly committed entries.
         for (var other = 1; other <= _nodes.Count; other++)
         {
             var leader = RecordOf(other);
@@ -424,7 +426,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         foreach (var peer in lead.Peers)
         {
             matches.TryGetValue(peer.Node.Value, out var before);
-            // Another directory than the one that acknowledged, be it one that may vote, starts from nothing.
+            // A peer with a replaced data directory restarts at match index 0, even if it may vote.
             var mayForget = !peer.Peer.MayVote || (input is Standing standing && standing.Peer == peer.Node);
             Check("R5", NeverBack.CheckMatch(node, peer.Node.Value, before, peer.Match, peer.Next, mayForget));
             Check("R6", NeverBack.CheckClaimTerm(node, peer.Node.Value, before, peer.Match, record.View.Term, input));
@@ -435,7 +437,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         Check("Q1", _limits.CheckLeader(node, lead));
     }
 
-    /// <summary>R6 at its root: what a peer acknowledged in the leader's term is on its disk.</summary>
+    /// <summary>R6: checks that a peer has synced the entries which it acknowledged in the leader's term.</summary>
     private void CheckClaim(int node, NodeRecord leader, PeerProgress peer)
     {
         var other = RecordOf((int)peer.Node.Value);
@@ -452,7 +454,7 @@ internal sealed class Rules(SimSettings settings) : WorldObserver
         }
     }
 
-    /// <summary>As soon as the replay stands where the node stands.</summary>
+    /// <summary>Compares a restored state with the reference replay, once both have applied the same index.</summary>
     private void CompareRestored(int node, NodeRecord record)
     {
         if (record is { IsRestored: true, Machine: { } machine } && machine.Applied == record.Applied

@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K3: a command under a session stamp takes effect at most once, and its copies are answered alike or refused. A
-/// session that the log has expired is forgotten here as well: then a first command opens it anew.
+/// K3: a command with a session stamp takes effect at most once, and its duplicates get the same response or are
+/// refused. Sessions that the log expires are dropped here too, so a first command can open them again.
 /// </summary>
 internal sealed class SessionEffects
 {
@@ -13,7 +13,7 @@ internal sealed class SessionEffects
     private readonly Dictionary<(UInt128, ulong), (LogIndex Index, CommandStatus Status, long Revision, long Count)>
         _answers = [];
 
-    /// <returns>Whether the result is an answer given before, or a refusal.</returns>
+    /// <returns>Whether the result is a repeated response or a session error.</returns>
     public bool Applied(LogIndex index, Command command, in CommandResult result, out string? wrong)
     {
         wrong = null;
@@ -44,7 +44,7 @@ internal sealed class SessionEffects
 
         if (result.Status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty or CommandStatus.QuotaExceeded)
         {
-            return false; // From cluster version 6 on, it opens no session.
+            return false; // From cluster version 6 on, such a refused command opens no session.
         }
 
         _lastUsed[stamp.Client] = index.Value;

@@ -7,8 +7,8 @@ namespace Kvorum.Simulator;
 /// <summary>S1: in a healthy cluster, only live data keeps a member above its quota or keeps NOSPACE raised.</summary>
 internal sealed class SpaceRules(Marks marks) : WorldObserver
 {
-    /// <param name="members">Of all members, in a cluster without faults and writes.</param>
-    /// <returns>What has not been put right yet; null for nothing.</returns>
+    /// <param name="members">The status of every member, taken while there are no faults or writes.</param>
+    /// <returns>A description of the unresolved problem, or null.</returns>
     public static string? Check(IReadOnlyList<NodeStatus> members)
     {
         foreach (var member in members)

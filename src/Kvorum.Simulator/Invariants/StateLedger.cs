@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What every entry did, as the first node that applied it said: the others must say the same (R11), a state that came
-/// from a snapshot must be that of a replay from the first entry (R12), and what was acknowledged stays (R10).
+/// Records each entry's result on the first node that applies it. Checks that other nodes get the same result (R11),
+/// that a restored snapshot equals a replay of the log (R12), and that acknowledged writes survive (R10).
 /// </summary>
 internal sealed class StateLedger
 {
@@ -16,8 +16,8 @@ internal sealed class StateLedger
     private readonly KvMachine _replay = new(SimEngine.Create(), new KvOptions());
     private long _acknowledged;
 
-    /// <summary>A node applied an entry.</summary>
-    /// <returns>Rule and explanation; null for nothing wrong.</returns>
+    /// <summary>Checks the result that a node got from applying an entry.</summary>
+    /// <returns>The violated invariant with an explanation, or null.</returns>
     public (string Rule, string Text)? Applied(int node, in LogEntry entry, in CommandResult result)
     {
         var place = (int)entry.Index.Value - 1;
@@ -73,13 +73,15 @@ internal sealed class StateLedger
         return _replay.Applied == index;
     }
 
-    /// <summary>R12: rows, sessions and revisions, byte for byte.</summary>
+    /// <summary>
+    /// R12: compares a node's rows, sessions and revisions with the replay's, by hashing their snapshots.
+    /// </summary>
     public string? CompareContent(int node, KvMachine machine) => Digest(machine) == Digest(_replay)
         ? null
         : $"Node {node} restored a snapshot, and its rows, revisions or client sessions at index {machine.Applied} "
             + "differ from a replay of the log.";
 
-    /// <summary>A client was told that a write took effect at a revision.</summary>
+    /// <summary>Records the revision of an acknowledged write, and checks that some node has applied it.</summary>
     public string? Acknowledged(Operation operation)
     {
         if (operation is not { Outcome: OperationOutcome.Done, IsWrite: true, Succeeded: true })
@@ -94,7 +96,7 @@ internal sealed class StateLedger
                 + $"more than revision {_revisions.Newest}.";
     }
 
-    /// <summary>R10: all is over, and a node has what was acknowledged.</summary>
+    /// <summary>R10: checks at the end of a run that a node has reached the highest acknowledged revision.</summary>
     public string? CheckKept(int node, long revision) => revision >= _acknowledged
         ? null
         : $"Node {node} ends at revision {revision}; revision {_acknowledged} was acknowledged to a client.";

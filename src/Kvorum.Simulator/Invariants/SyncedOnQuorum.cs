@@ -3,7 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R6: what is committed is synced on a majority of the membership in force, in a joint one of both sets (thesis §4.3).
+/// R6: a committed entry is synced on a majority of the voters, and of both voter sets during joint consensus (thesis
+/// §4.3).
 /// </summary>
 internal static class SyncedOnQuorum
 {

@@ -2,7 +2,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>R7: a node votes for one candidate in a term, across crashes; seen on the wire.</summary>
+/// <summary>
+/// R7: a node votes for at most one candidate per term, even across crashes. Checked on the messages it sends.
+/// </summary>
 internal sealed class VoteLedger
 {
     private readonly Dictionary<(int Node, ulong Term), ulong> _votes = [];
@@ -14,7 +16,7 @@ internal sealed class VoteLedger
         _ => null,
     };
 
-    /// <summary>R1 at its root: a leader has the votes of a majority, given in its term and no other.</summary>
+    /// <summary>R1: checks that a majority voted for the new leader in this term.</summary>
     public string? CheckElection(int node, Term term, Membership membership) =>
         CheckSet(node, term, membership.Voters)
         ?? (membership.IsJoint ? CheckSet(node, term, membership.OutgoingVoters) : null);

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// R3 at its roots: a vote goes to a log at least as up to date as the voter's (paper §5.4.1), and a leader moves its
-/// commit index to an entry of its own term (§5.4.2).
+/// Checks the two rules behind leader completeness (R3): a node votes only for a log at least as up to date as its own
+/// (paper §5.4.1), and a leader advances its commit index only to an entry of its own term (§5.4.2).
 /// </summary>
 internal static class VotesForNewerLogs
 {

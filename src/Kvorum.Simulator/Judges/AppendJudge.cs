@@ -3,12 +3,12 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Knows only that a list grows at its end: every acknowledged append stands exactly once, at the place its length
-/// told, in every list at least that long, and lists are beginnings of one another.
+/// Checks append-only lists: an acknowledged item appears exactly once, at the position that its response reported, in
+/// every list that is long enough. All lists read from a key are prefixes of the longest.
 /// </summary>
 /// <remarks>
-/// Keys that somebody may have written or deleted start anew in between; for them only items that appear twice, were
-/// refused or were never appended are looked for. Local reads count for what they hold, not for when they were made.
+/// A key that may have been overwritten or deleted is checked only for duplicate and refused items. Local reads are
+/// checked for their content, but not for freshness.
 /// </remarks>
 public sealed class AppendJudge : IJudge
 {
@@ -45,7 +45,7 @@ public sealed class AppendJudge : IJudge
     }
 }
 
-/// <summary>What is known of one key's list.</summary>
+/// <summary>Collects and checks the appends and reads of one key.</summary>
 internal sealed class AppendKey(string key)
 {
     private readonly Dictionary<string, AppendedItem> _items = new(StringComparer.Ordinal);
@@ -145,7 +145,9 @@ internal sealed class AppendKey(string key)
         return null;
     }
 
-    /// <summary>Acknowledged appends against the longest list, and against one another.</summary>
+    /// <summary>
+    /// Checks the positions of acknowledged appends against the longest list and against one another.
+    /// </summary>
     private Verdict? FindWrongPlace()
     {
         var list = Longest();
@@ -191,8 +193,8 @@ internal sealed class AppendKey(string key)
     }
 
     /// <summary>
-    /// Places nobody is known to hold need appends with unknown outcome, invoked before the place was first known to be
-    /// taken. Deadlines rise with the place, so the earliest append may take the first hole.
+    /// Checks that each unclaimed list position can be filled by an append of unknown position that was invoked before
+    /// the position was known to be occupied. These deadlines rise with the position, so a greedy match suffices.
     /// </summary>
     private Verdict? FindHole(Dictionary<long, AppendedItem> places)
     {
@@ -242,7 +244,10 @@ internal sealed class AppendKey(string key)
             "counts an item that no append explains: no append with unknown outcome remains that was invoked in time");
     }
 
-    /// <summary>Once a length was answered, later appends are longer and later reads at least as long.</summary>
+    /// <summary>
+    /// Checks real-time order: after a response has reported a length, later appends report more and later reads at
+    /// least as much.
+    /// </summary>
     private Verdict? FindLate()
     {
         var places = new Dictionary<string, int>(StringComparer.Ordinal);
@@ -258,7 +263,7 @@ internal sealed class AppendKey(string key)
             var length = item.Length > 0 && item.IsAcknowledged ? item.Length : places.GetValueOrDefault(item.Text);
             if (length > 0 || item.IsAcknowledged)
             {
-                // Acknowledged without a length and in no list: it is behind every list.
+                // An acknowledged item with no reported length that no read saw must come after the longest list.
                 moments.Add(new Moment(item.Operation, length > 0 ? length : longest.Count + 1, true));
             }
         }
@@ -313,9 +318,9 @@ internal sealed class AppendKey(string key)
     private sealed record Moment(Operation Operation, long Length, bool IsAppend);
 }
 
-/// <param name="MayBe">Whether it may have taken effect.</param>
-/// <param name="IsAcknowledged">Whether it surely took effect.</param>
-/// <param name="Length">The length it was answered with; 0 when not told.</param>
+/// <param name="MayBe">Whether the append may have taken effect.</param>
+/// <param name="IsAcknowledged">Whether the append definitely took effect.</param>
+/// <param name="Length">The list length in the response; 0 if not reported.</param>
 internal sealed record AppendedItem(Operation Operation, string Text, bool MayBe, bool IsAcknowledged, long Length);
 
 /// <param name="Items">Empty for an absent key.</param>

@@ -1,9 +1,9 @@
 namespace Kvorum.Simulator;
 
-/// <summary>All judges; each run is judged by every one.</summary>
+/// <summary>The history checkers, all of which are applied to each run.</summary>
 internal static class Bench
 {
-    /// <summary>They keep nothing from one history to the next, so any thread may ask them.</summary>
+    /// <summary>The checkers are stateless, so threads may share these instances.</summary>
     public static IReadOnlyList<IJudge> Judges { get; } =
         [new TotalOrderJudge(), new LinearizabilityJudge(), new AppendJudge(), new ListAppendJudge()];
 }

@@ -1,10 +1,10 @@
 namespace Kvorum.Simulator;
 
-/// <summary>A step with numbers for key, values and items.</summary>
+/// <summary>A step whose key, values and list items are interned as integers.</summary>
 internal readonly record struct CompiledStep(
     StepKind Kind, int Key, int Argument, bool IsSeen, int SeenValue, long SeenRevision, long SeenLength);
 
-/// <summary>A history with numbers in the place of texts, for judges that replay it on a model.</summary>
+/// <summary>A history whose strings are interned as integers, for checkers that replay it on a model.</summary>
 internal sealed class CompiledHistory
 {
     private readonly Dictionary<string, int> _keys = new(StringComparer.Ordinal);
@@ -43,7 +43,7 @@ internal sealed class CompiledHistory
 
     public string KeyText(int key) => _keyTexts[key];
 
-    /// <summary>The steps of the operation at <paramref name="place"/> of the list.</summary>
+    /// <summary>The steps of the operation at the given index of the history.</summary>
     public ReadOnlySpan<CompiledStep> Steps(int place) =>
         _steps.AsSpan(_firstStep[place], _firstStep[place + 1] - _firstStep[place]);
 

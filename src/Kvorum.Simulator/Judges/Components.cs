@@ -32,7 +32,7 @@ internal sealed class Components
         Cyclic = [.. _cyclic];
     }
 
-    /// <summary>The places that are in a component with others: on a cycle.</summary>
+    /// <summary>The vertices that lie on a cycle, that is, in a component of more than one vertex.</summary>
     public int[] Cyclic { get; }
 
     public static Components Of(DependencyGraph graph, Dependency kinds) => new(graph, kinds);

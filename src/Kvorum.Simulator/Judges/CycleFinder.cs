@@ -5,7 +5,7 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
 {
     private const Dependency Versions = Dependency.Ww | Dependency.Wr | Dependency.Rw;
 
-    /// <summary>Cycles looked at per kind: the shortest of these is told.</summary>
+    /// <summary>The maximum number of cycles examined per kind. The shortest of them is reported.</summary>
     private const int CyclesMax = 2_000;
 
     public Verdict? FindViolation()
@@ -52,7 +52,7 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
         return shortest;
     }
 
-    /// <summary>A cycle with exactly one anti-dependency: the edge, and a way back without one.</summary>
+    /// <summary>Finds the shortest cycle that has exactly one anti-dependency (read-write) edge.</summary>
     private List<DependencyGraph.Edge>? ShortestWithOneRw(Components components, Dependency wayBack)
     {
         List<DependencyGraph.Edge>? shortest = null;
@@ -76,7 +76,7 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
         return shortest;
     }
 
-    /// <summary>Breadth first inside one component; from a place to itself it is a whole cycle.</summary>
+    /// <summary>Finds a path within one component by breadth-first search. With equal ends, it finds a cycle.</summary>
     private List<DependencyGraph.Edge>? PathBetween(int from, int to, Dependency kinds, Components components)
     {
         var reachedBy = new Dictionary<int, DependencyGraph.Edge>();
@@ -118,7 +118,9 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
         return path;
     }
 
-    /// <summary>Two cycles with one anti-dependency have names of their own.</summary>
+    /// <summary>
+    /// Recognizes "lost append" and "lost update", two special cases of a cycle with one anti-dependency.
+    /// </summary>
     private string? NameOfSingle(List<DependencyGraph.Edge> cycle)
     {
         var rw = cycle.First(edge => edge.Kind == Dependency.Rw);

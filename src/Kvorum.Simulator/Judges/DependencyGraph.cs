@@ -1,25 +1,27 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Why one operation must stand before another.</summary>
+/// <summary>The reason why one operation must precede another.</summary>
 [Flags]
 internal enum Dependency : byte
 {
     None = 0,
 
-    /// <summary>It appended the item before the other's.</summary>
+    /// <summary>Write-write: the first operation's item precedes the second's in a list.</summary>
     Ww = 1,
 
-    /// <summary>It appended what the other read.</summary>
+    /// <summary>Write-read: the first operation appended an item that the second read.</summary>
     Wr = 2,
 
-    /// <summary>It read the list before the other appended.</summary>
+    /// <summary>Read-write (anti-dependency): the first operation read the list before the second appended.</summary>
     Rw = 4,
 
-    /// <summary>It was answered before the other was invoked, or is the same client's earlier one.</summary>
+    /// <summary>The first operation returned before the second was invoked.</summary>
     Realtime = 8,
 }
 
-/// <summary>Edges between places of a history, grouped by where they start.</summary>
+/// <summary>
+/// The dependencies between a history's operations, as adjacency lists. Vertices are indexes into the history.
+/// </summary>
 internal sealed class DependencyGraph
 {
     private readonly int[] _first;
@@ -76,7 +78,7 @@ internal sealed class DependencyGraph
             Add(edges, i > 0 ? writers[i - 1] : -1, writers[i], Dependency.Ww, key);
         }
 
-        // What took effect and is in no list read stands behind all of them.
+        // An append that took effect, but that no read saw, comes after all reads of the list.
         var unread = new List<int>();
         foreach (var item in list.Appends)
         {
@@ -113,8 +115,8 @@ internal sealed class DependencyGraph
     }
 
     /// <summary>
-    /// From each operation to those invoked after its answer, but only over the frontier: what was answered and is not
-    /// itself before another answered one. The rest follows by transitivity.
+    /// Adds real-time edges to each operation from the frontier: the completed operations that precede no other
+    /// completed operation. All other real-time edges follow by transitivity.
     /// </summary>
     private static void AddRealtime(ListHistory history, List<Edge> edges)
     {
@@ -146,6 +148,6 @@ internal sealed class DependencyGraph
         }
     }
 
-    /// <param name="Key">The list it is about; −1 for real time.</param>
+    /// <param name="Key">The index of the list that causes the dependency; −1 for a real-time edge.</param>
     internal readonly record struct Edge(int From, int To, Dependency Kind, int Key);
 }

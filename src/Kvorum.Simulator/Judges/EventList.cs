@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Calls and returns of one key's operations in the order of time, in a list from which an operation is lifted out
-/// and, in reverse order, put back. Events are numbered from 1 in the order of time; 0 is the head and the end.
+/// A doubly linked list of the calls and returns of one key's operations. The search unlinks operations and restores
+/// them in reverse order. Events are numbered from 1 in time order; 0 is the sentinel.
 /// </summary>
 internal sealed class EventList
 {
@@ -14,7 +14,7 @@ internal sealed class EventList
 
     public EventList(List<KeyOperation> operations)
     {
-        // Equal times overlap: calls stand before returns.
+        // At equal times, calls sort before returns, so that the operations count as concurrent.
         var calls = operations.Select(operation => (operation.Operation.Invoked, IsReturn: false, operation.Bit));
         var returns = operations.Where(operation => !operation.IsUnknown)
             .Select(operation => (operation.Operation.Returned, IsReturn: true, operation.Bit));
@@ -40,7 +40,7 @@ internal sealed class EventList
     /// <summary>The next event in the list; 0 at the end.</summary>
     public int After(int at) => _after[at];
 
-    /// <summary>The number of the operation that is called or returns.</summary>
+    /// <summary>The number of the operation that the event belongs to.</summary>
     public int OperationAt(int at) => _operationOf[at];
 
     public bool IsReturn(int at) => _returnOf[_operationOf[at]] == at;
@@ -57,7 +57,7 @@ internal sealed class EventList
         }
     }
 
-    /// <summary>Undoes the last <see cref="Lift"/> that is not undone.</summary>
+    /// <summary>Undoes the most recent <see cref="Lift"/> that is still in effect.</summary>
     public void PutBack(int bit)
     {
         if (_returnOf[bit] > 0)

@@ -1,12 +1,12 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Revisions that nobody claims, each matched with an operation of unknown outcome that may have made it (Kuhn's
-/// algorithm). A choice for one revision that leaves none for another is refused at once.
+/// A bipartite matching (Kuhn's algorithm) between revisions that no response accounts for and operations of unknown
+/// outcome that may have created them. It rejects a choice that leaves another revision unmatched.
 /// </summary>
 internal sealed class GapMatching
 {
-    /// <summary>Above so many pairs the matching is left out: it only saves searching.</summary>
+    /// <summary>Matching is skipped above this number of revision-operation pairs. It only prunes the search.</summary>
     private const long PairsMax = 1_000_000;
 
     private readonly Dictionary<long, int> _gapOf = [];
@@ -16,8 +16,10 @@ internal sealed class GapMatching
     private readonly int[] _match = [];
     private readonly Dictionary<int, int> _owner = [];
 
-    /// <param name="gaps">Revisions nobody surely claims; optional when a delete may claim them.</param>
-    /// <param name="candidates">Who may have made a revision, likeliest first.</param>
+    /// <param name="gaps">
+    /// Revisions with no definite writer. One is optional if an acknowledged delete may have created it.
+    /// </param>
+    /// <param name="candidates">Returns the operations that may have created a revision, likeliest first.</param>
     public GapMatching(
         IReadOnlyList<(long Revision, bool IsOptional)> gaps, int unknowns, Func<long, IEnumerable<int>> candidates)
     {
@@ -47,13 +49,16 @@ internal sealed class GapMatching
         }
     }
 
-    /// <summary>A revision that nobody is left for, whatever the others get; null when there is none.</summary>
+    /// <summary>A revision that a maximum matching leaves without an operation; null if there is none.</summary>
     public long? Unmatched { get; }
 
-    /// <summary>Who made a revision by the present matching; −1 when that is open.</summary>
+    /// <summary>The operation that is currently matched to a revision; −1 if there is none.</summary>
     public int MatchOf(long revision) => _gapOf.TryGetValue(revision, out var gap) ? _match[gap] : -1;
 
-    /// <summary>Gives an operation to a revision; false, and no change, when that leaves another without one.</summary>
+    /// <summary>
+    /// Assigns an operation to a revision. Returns false and changes nothing if another revision would be left
+    /// unmatched.
+    /// </summary>
     public bool TryTake(long revision, int place)
     {
         if (!_gapOf.TryGetValue(revision, out var gap))

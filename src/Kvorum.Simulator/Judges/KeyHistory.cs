@@ -2,36 +2,40 @@ namespace Kvorum.Simulator;
 
 /// <summary>One key's part of an operation.</summary>
 /// <param name="Steps">The steps on this key.</param>
-/// <param name="Bit">Its number within the key, operations with an answer first.</param>
+/// <param name="Bit">The operation's index among those of this key. Completed operations come first.</param>
 /// <param name="ChecksFailure">
-/// A failed operation whose compares are all on this key, so that one of them must be false.
+/// Whether all of the operation's comparisons are on this key, so that one must be false here if the operation failed.
 /// </param>
 internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, int Bit, bool ChecksFailure)
 {
     /// <summary>
-    /// An unknown operation that nobody could tell from this one, invoked earlier: it takes effect first, or neither
-    /// does. −1 for none.
+    /// An earlier operation of unknown outcome that is indistinguishable from this one; −1 for none. To skip symmetric
+    /// orders, the search takes this operation only after its twin.
     /// </summary>
     public int Twin { get; init; } = -1;
 
     public bool IsUnknown => Operation.Outcome == OperationOutcome.Unknown;
 
-    /// <summary>Leaves the same state behind whatever it finds, and was told nothing that depends on it.</summary>
+    /// <summary>
+    /// Whether this is a blind write: neither its effect nor its response depends on the previous state.
+    /// </summary>
     public bool IsBlind { get; } = (Operation.Outcome == OperationOutcome.Unknown || Operation.Succeeded)
         && Array.Exists(Steps, IsOverwrite)
         && Array.TrueForAll(Steps, step => IsOverwrite(step) || step is { Kind: StepKind.Read, IsSeen: false });
 
-    /// <summary>Was answered, and changes nothing wherever it stands.</summary>
+    /// <summary>Whether the operation completed and is read-only at any position in the order.</summary>
     public bool IsReader { get; } = Operation.Outcome != OperationOutcome.Unknown && (!Operation.Succeeded
         || Array.TrueForAll(Steps, step => step.Kind is StepKind.Read or StepKind.CompareValue));
 
     /// <summary>The state after this operation took effect on <paramref name="state"/>.</summary>
-    /// <returns>False when the answer would have been another, or an unknown operation would change nothing.</returns>
+    /// <returns>
+    /// False if the response would differ, or if an operation of unknown outcome would change nothing.
+    /// </returns>
     public bool TryApply(ValueTable values, int state, out int after) =>
         TryAnswer(values, state, out after) && (!IsUnknown || after != state);
 
-    /// <summary>The state after this operation took effect, be it the same.</summary>
-    /// <returns>False when the answer would have been another, or an unknown operation would be refused.</returns>
+    /// <summary>Computes the state after this operation, which may equal the previous state.</summary>
+    /// <returns>False if the response would differ, or if an operation of unknown outcome would be refused.</returns>
     public bool TryAnswer(ValueTable values, int state, out int after)
     {
         after = state;
@@ -58,7 +62,9 @@ internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, i
         return true;
     }
 
-    /// <summary>Whether it writes the value a read found, or appends the last item of it.</summary>
+    /// <summary>
+    /// Whether this operation writes the value that a read returned, or appends that value's last item.
+    /// </summary>
     public bool Makes(ValueTable values, CompiledStep read)
     {
         foreach (var step in Steps)
@@ -102,7 +108,9 @@ internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, i
 /// <summary>Splits a history into one per key.</summary>
 internal static class KeyHistory
 {
-    /// <summary>By key: operations with an answer, then unknown ones, each in the order of invocation.</summary>
+    /// <summary>
+    /// Lists each key's operations: first the completed ones, then those of unknown outcome, each in invocation order.
+    /// </summary>
     public static List<KeyOperation>[] Split(CompiledHistory history)
     {
         var keys = new List<KeyOperation>[history.KeyCount];
@@ -147,8 +155,8 @@ internal static class KeyHistory
     }
 
     /// <summary>
-    /// Drops unknown writes of values that nobody saw, where nothing but a seen value could tell: they may as well
-    /// never have happened, and each would double the search.
+    /// Drops writes of unknown outcome whose values no client saw, because each would double the search. Keeps them if
+    /// an append or a failed comparison could have observed them indirectly.
     /// </summary>
     private static List<KeyOperation> WithoutUnseen(List<KeyOperation> operations)
     {
@@ -173,7 +181,10 @@ internal static class KeyHistory
             .Select((operation, bit) => operation with { Bit = bit })];
     }
 
-    /// <summary>Deletes are alike, and so are writes and appends of what nobody saw.</summary>
+    /// <summary>
+    /// Links interchangeable operations of unknown outcome: deletes, and writes or appends of values that no client
+    /// saw.
+    /// </summary>
     private static List<KeyOperation> WithTwins(ValueTable values, List<KeyOperation> operations)
     {
         var seen = new HashSet<int>();
@@ -206,7 +217,8 @@ internal static class KeyHistory
     }
 
     /// <summary>
-    /// The longest list somebody read, when the key only grows: every state on the way is a beginning of it or longer.
+    /// Returns the longest list that was read, if the key is append-only. Every state of the key must then be a prefix
+    /// of that list or longer than it.
     /// </summary>
     public static int LongestList(ValueTable values, List<KeyOperation> operations)
     {

@@ -1,9 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// One key's part of a total order: what happened to it at which revision, and between which revisions operations with
-/// unknown outcome must have changed it. It leaves the other keys out, so what it finds impossible is impossible; what
-/// it finds possible is only a good guess.
+/// Searches one key's operations, in revision order, for the points where operations of unknown outcome must have
+/// changed the key. It ignores other keys, so a failure proves a violation, but a solution is only a hint.
 /// </summary>
 internal sealed class KeyOrder
 {
@@ -15,7 +14,7 @@ internal sealed class KeyOrder
     private readonly HashSet<(int Event, int Value, int Inserted, UInt128 Used)> _failed = [];
 
     /// <param name="mayChangeBetween">
-    /// Whether an unknown operation may have an unclaimed revision above one and up to another.
+    /// Whether an operation of unknown outcome may have created an unclaimed revision in the range (from, to].
     /// </param>
     public KeyOrder(
         TotalOrder order,
@@ -29,20 +28,22 @@ internal sealed class KeyOrder
         _mayChangeBetween = mayChangeBetween;
     }
 
-    /// <summary>The operation that no choice got past, once <see cref="TrySolve"/> has said false.</summary>
+    /// <summary>
+    /// The furthest operation that the search reached. Valid after <see cref="TrySolve"/> returns false.
+    /// </summary>
     public int Blocked { get; private set; } = -1;
 
-    /// <summary>What the key was when it came.</summary>
+    /// <summary>The key's value just before the <see cref="Blocked"/> operation.</summary>
     public int BlockedValue { get; private set; }
 
-    /// <summary>What the key was before each event, by the explanation found.</summary>
+    /// <summary>The key's value before each event, in the solution that was found.</summary>
     public int[] ValuesBefore { get; private set; } = [];
 
     /// <summary>
-    /// Finds unknown operations that explain the answers: each with the revisions it lies between.
+    /// Finds operations of unknown outcome that explain the responses, and the revision range of each.
     /// </summary>
-    /// <param name="unclaimedUpTo">How many revisions up to one nobody surely claims.</param>
-    /// <param name="stepsMax">Events looked at before giving up.</param>
+    /// <param name="unclaimedUpTo">Counts the revisions up to a given one that have no definite writer.</param>
+    /// <param name="stepsMax">The maximum number of search steps.</param>
     /// <returns>Null when it gave up; false when there is no explanation.</returns>
     public bool? TrySolve(Func<long, long> unclaimedUpTo, int stepsMax, List<(int Place, long After, long UpTo)> found)
     {
@@ -82,7 +83,10 @@ internal sealed class KeyOrder
         return false;
     }
 
-    /// <summary>Goes on from a frame: first without an insertion, then with each one that may help.</summary>
+    /// <summary>
+    /// Pushes the next untried successor of a frame: first the next event, then each operation of unknown outcome that
+    /// could be inserted before it.
+    /// </summary>
     private bool TryNext(Frame top, Func<long, long> unclaimedUpTo)
     {
         var values = _order.Compiled.Values;
@@ -130,7 +134,10 @@ internal sealed class KeyOrder
         return true;
     }
 
-    /// <summary>Whether an event that fits leaves nothing to gain from a change just before it.</summary>
+    /// <summary>
+    /// Whether the operation overwrites or observes the value. If it already fits, inserting a change before it is
+    /// useless.
+    /// </summary>
     private static bool TellsAll(KeyOperation part)
     {
         var first = part.Steps[0];
@@ -153,8 +160,8 @@ internal sealed class KeyOrder
     }
 
     /// <param name="eventIndex">The next event.</param>
-    /// <param name="inserted">Unknown operations since the event before.</param>
-    /// <param name="option">The unknown operation that made this frame; −1 for an event.</param>
+    /// <param name="inserted">The number of operations of unknown outcome inserted since the previous event.</param>
+    /// <param name="option">The inserted operation that led to this frame; −1 if an event led to it.</param>
     private sealed class Frame(int eventIndex, int value, int inserted, UInt128 used, int option)
     {
         public int Event { get; } = eventIndex;

@@ -23,13 +23,13 @@ internal sealed class KeyParts
             return;
         }
 
-        // Who changed something stands first at its revision; the others found what it left.
+        // Within a revision the writer comes first, because the other operations observed its result.
         var sorted = order.Placed.OrderBy(place => order[place].Revision)
             .ThenByDescending(place => order.Changes[place])
             .ToArray();
         for (var i = 0; i < sorted.Length; i++)
         {
-            // Of two that only delete, either may be the change: what they read says nothing for sure.
+            // Either of two deletes with the same revision may have created it, so ignore their reads.
             var isAmbiguous = order.Changes[sorted[i]] == ChangeKind.Maybe
                 && (IsSameDelete(sorted, i, i - 1) || IsSameDelete(sorted, i, i + 1));
             Split(sorted[i], _placed, step => !isAmbiguous || step.Kind == StepKind.Delete);
@@ -41,17 +41,19 @@ internal sealed class KeyParts
         }
     }
 
-    /// <summary>Operations with a revision that touch the key, ordered by it.</summary>
+    /// <summary>The key's operations that have a known revision, in revision order.</summary>
     public List<(int Place, KeyOperation Part)> Placed(int key) => _placed[key];
 
-    /// <summary>Operations with unknown outcome that may have touched it.</summary>
+    /// <summary>The operations of unknown outcome that may have touched the key.</summary>
     public List<(int Place, KeyOperation Part)> Unknown(int key) => _unknown[key];
 
     /// <summary>The first event of a key at this revision or above.</summary>
     public int EventAt(int key, long revision) => EventAt(_placed[key], revision);
 
-    /// <summary>Whether a change at this revision would contradict none of the next answers about its keys.</summary>
-    /// <param name="valueOf">What is stored under a key just before it.</param>
+    /// <summary>
+    /// Whether applying the operation at this revision contradicts none of the later responses for its keys.
+    /// </summary>
+    /// <param name="valueOf">Returns a key's value just before the revision.</param>
     public bool GoesUnnoticed(int place, long revision, Func<int, int> valueOf)
     {
         foreach (var step in _order.Compiled.Steps(place))

@@ -3,16 +3,16 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Believes nothing but times and values: for each key it searches an order of the operations that respects real time
-/// and in which a register or list gives every answer (Wing and Gong 1993, with Lowe's memo, 2017).
+/// Checks linearizability from times and values alone. For each key, it searches for an order that respects real time
+/// and in which a register or list produces every response (Wing and Gong 1993, with Lowe's memoization, 2017).
 /// </summary>
 /// <remarks>
-/// Linearizability is local, so single-key operations are judged completely. Of an operation on several keys each key
-/// sees its own part, which may miss a violation but never invents one. Revisions and local reads are left out. An
-/// operation with unknown outcome may take effect at any time after its invocation, or never.
+/// Linearizability is local, so the check is complete for single-key operations. A multi-key operation is split by key,
+/// which may miss a violation but never reports a false one. Revisions and local reads are ignored. An operation of
+/// unknown outcome may take effect at any time after its invocation, or never.
 /// </remarks>
 /// <param name="stepsMax">
-/// Operations tried per key before the judge gives up: a count, so it is the same everywhere.
+/// The search limit per key. It counts steps instead of time, so the result is the same on every machine.
 /// </param>
 public sealed class LinearizabilityJudge(int stepsMax = 5_000_000) : IJudge
 {

@@ -1,22 +1,21 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// One key's search. Events stand in a list by time; an operation that takes effect is lifted out, and one whose
-/// return is reached before it took effect makes the search go back. What was tried once (the set of operations that
-/// took effect, and the state they left) is not tried again.
+/// A backtracking search for a linearization of one key's operations. Taking an operation applies it and removes it
+/// from a time-ordered event list. The search backtracks when it reaches the return of an operation that is not yet in
+/// the order. Visited combinations of taken operations and state are skipped.
 /// </summary>
 /// <remarks>
-/// <para>Three rules keep it from trying all orders of writes that overlap for long. None changes the verdict.</para>
-/// <para>1. Hidden writes. A write that reads nothing may stand just before another such write: nobody can see it
-/// there. So taking one gives a place to all that may still come before it. An operation with a place no longer holds
-/// up others; it may yet be taken where somebody sees it, until one is taken that was invoked after its return. It
-/// loses its place when one is taken that must come before it. These places never contradict one another: whoever
-/// must come first has its first place no later.</para>
-/// <para>2. Nothing for nobody. A write that reads nothing is not taken directly after another one, nor after an
-/// operation with unknown outcome: the same order without the earlier one is as good, and the earlier one has its
-/// place, or never took effect.</para>
-/// <para>3. Readers at once. An operation that never changes anything, and whose answer is right now, is taken now when
-/// nothing that is left returned before it was invoked: to wait gains nothing.</para>
+/// Three pruning rules avoid trying every order of concurrent writes. None changes the verdict.
+/// <para>1. A blind write (one that reads nothing) is invisible if another blind write directly follows it. Taking a
+/// blind write therefore marks as "placed" all blind writes that may still precede it. A placed operation no longer
+/// blocks others. It may still be taken at a visible position, until an operation invoked after its return is taken. It
+/// loses the mark when an operation that must precede it is taken. Placements never conflict, because an operation that
+/// must come first is first placed no later.</para>
+/// <para>2. A blind write is not taken directly after another blind write or an operation of unknown outcome. The order
+/// without that earlier operation is equivalent: the operation is then placed, or never took effect.</para>
+/// <para>3. A read-only operation whose response matches the current state is taken immediately, unless a remaining
+/// operation returned before it was invoked. Delaying it cannot help.</para>
 /// </remarks>
 internal sealed class LinearizabilitySearch
 {
@@ -52,7 +51,7 @@ internal sealed class LinearizabilitySearch
         _memo = new SearchMemo(_open, operations.Count - _open);
     }
 
-    /// <summary>What was done to an operation by taking one: so that it can be undone.</summary>
+    /// <summary>A change to an operation's search status, recorded so that backtracking can undo it.</summary>
     private enum Change
     {
         Placed,
@@ -61,16 +60,16 @@ internal sealed class LinearizabilitySearch
         OverWithPlace,
     }
 
-    /// <summary>Operations tried.</summary>
+    /// <summary>The number of operations tried so far.</summary>
     public int Steps { get; private set; }
 
-    /// <summary>Operations in the longest order found.</summary>
+    /// <summary>The number of operations in the longest valid order found.</summary>
     public int LongestPrefix { get; private set; } = -1;
 
-    /// <summary>The state after it.</summary>
+    /// <summary>The key's state after the longest valid order.</summary>
     public int LongestState { get; private set; }
 
-    /// <summary>The operation whose return no order got past.</summary>
+    /// <summary>The operation whose return event the search could not get past.</summary>
     public int Blocked { get; private set; } = -1;
 
     public VerdictKind Run()
@@ -89,7 +88,7 @@ internal sealed class LinearizabilitySearch
                 return VerdictKind.Undecided;
             }
 
-            // A reader was taken for sure: when that led nowhere, nothing else would.
+            // Backtrack past forced reads (rule 3): if one led to a dead end, so would its alternatives.
             var isForced = true;
             while (isForced)
             {
@@ -106,8 +105,8 @@ internal sealed class LinearizabilitySearch
         return VerdictKind.Valid;
     }
 
-    /// <summary>Takes an operation by the third rule.</summary>
-    /// <returns>Null when there is none; false when that was tried before.</returns>
+    /// <summary>Takes a read-only operation that matches the current state (rule 3).</summary>
+    /// <returns>Null if there is none; false if the resulting search state was already visited.</returns>
     private bool? TryReader(int after)
     {
         for (var at = _events.First; after == 0 && at > 0 && !_events.IsReturn(at); at = _events.After(at))
@@ -121,7 +120,7 @@ internal sealed class LinearizabilitySearch
         return null;
     }
 
-    /// <summary>Takes the next operation that may come now, of those called after an event.</summary>
+    /// <summary>Takes the first eligible operation whose call comes after the given event.</summary>
     private bool TryNext(int after)
     {
         var isHeldUp = false;
@@ -174,8 +173,8 @@ internal sealed class LinearizabilitySearch
     }
 
     /// <summary>
-    /// False when the same operations in another order led to the same state before, or one of unknown outcome would
-    /// neither change the state nor give another its place.
+    /// Adds an operation to the order. Returns false if that leads to a visited search state, or if an operation of
+    /// unknown outcome would neither change the value nor hide a blind write (rule 1).
     /// </summary>
     private bool TryTake(int at, int next, bool isForced)
     {
@@ -198,7 +197,7 @@ internal sealed class LinearizabilitySearch
 
     private void Take(int at, KeyOperation operation)
     {
-        // What returned before has a place, or gets one here, and keeps it.
+        // Operations that returned before this call must precede it, so their positions become final.
         for (var earlier = _events.First; earlier != at; earlier = _events.After(earlier))
         {
             if (_events.IsReturn(earlier))
@@ -275,8 +274,8 @@ internal sealed class LinearizabilitySearch
     }
 
     /// <param name="Event">The call of the operation taken.</param>
-    /// <param name="State">The state before.</param>
-    /// <param name="IsForced">By the third rule: there is nothing to choose.</param>
-    /// <param name="Changes">How many changes were made before.</param>
+    /// <param name="State">The key's state before the operation.</param>
+    /// <param name="IsForced">Whether rule 3 took the operation, so that there is no alternative to try.</param>
+    /// <param name="Changes">The size of the undo stack before the operation.</param>
     private readonly record struct Frame(int Event, int State, bool WasUnobserved, bool IsForced, int Changes);
 }

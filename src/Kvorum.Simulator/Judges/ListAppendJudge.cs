@@ -1,13 +1,13 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Elle's list-append check (Kingsbury and Alvaro, 2020): lists tell the order of their versions, versions tell who
-/// must stand before whom, and a cycle of that is an anomaly with a name (Adya, 1999).
+/// Elle's list-append check (Kingsbury and Alvaro, 2020). It infers the version order from the lists that were read,
+/// builds a dependency graph of the operations, and reports a cycle as a named anomaly (Adya, 1999).
 /// </summary>
 /// <remarks>
-/// Lengths and revisions are not believed, only lists and times. Keys that somebody may have written or deleted are
-/// left out; so are local reads, but for what they hold. Operations with unknown outcome count when something they
-/// appended was seen.
+/// It uses only list contents and times, not reported lengths or revisions. Keys that may have been overwritten or
+/// deleted are skipped, and local reads get no real-time edges. An operation of unknown outcome counts if a read saw
+/// one of its items.
 /// </remarks>
 public sealed class ListAppendJudge : IJudge
 {

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The lists of a history: who appended what, in which order, and who read which version.</summary>
+/// <summary>Indexes a history by list: the appended items, their order, and the version that each read saw.</summary>
 internal sealed class ListHistory
 {
     private readonly Dictionary<string, int> _keys = new(StringComparer.Ordinal);
@@ -39,10 +39,10 @@ internal sealed class ListHistory
 
     public IReadOnlyList<ListKey> Lists => _lists;
 
-    /// <summary>Whether the operation at a place surely took effect, or was seen to.</summary>
+    /// <summary>For each operation, whether it was acknowledged as successful or a read saw its effect.</summary>
     public bool[] IsEffective { get; }
 
-    /// <summary>What is wrong with single lists, without any order of operations.</summary>
+    /// <summary>Finds an anomaly within a single list, which needs no dependency graph.</summary>
     public Verdict? FindViolation() =>
         _violation ?? _lists.Select(FindViolation).FirstOrDefault(found => found is not null);
 
@@ -77,7 +77,7 @@ internal sealed class ListHistory
                 var item = step.Argument ?? "";
                 if (!key.Appended.TryAdd(item, key.Appends.Count))
                 {
-                    key.IsLeftOut = true; // Items must be unique to tell anything.
+                    key.IsLeftOut = true; // Only a unique item identifies its writer.
                 }
 
                 if (key.Appends.Count > 0 && key.Appends[^1].Place == place)
@@ -94,7 +94,9 @@ internal sealed class ListHistory
         }
     }
 
-    /// <summary>Turns each read into the version it saw from outside: its own operation's appends taken off.</summary>
+    /// <summary>
+    /// Records an operation's reads, each with the list version that it saw apart from its own appends.
+    /// </summary>
     private void AddReads(int place)
     {
         var operation = Operations[place];
@@ -139,7 +141,7 @@ internal sealed class ListHistory
             }
         }
 
-        // From the end backwards: this operation's own appends so far must stand there.
+        // The list must end with this operation's own earlier appends.
         var outside = items.Length;
         for (var i = stepIndex - 1; i >= 0; i--)
         {

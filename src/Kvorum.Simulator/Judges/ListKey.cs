@@ -5,25 +5,27 @@ internal sealed class ListKey(string text)
 {
     public string Text { get; } = text;
 
-    /// <summary>Somebody may have written or deleted it, or its items are not unique: nothing can be told.</summary>
+    /// <summary>
+    /// Whether the key is skipped, because it may have been overwritten or deleted, or its items are not unique.
+    /// </summary>
     public bool IsLeftOut { get; set; }
 
     public List<ListItem> Appends { get; } = [];
 
-    /// <summary>From an item to its place in <see cref="Appends"/>.</summary>
+    /// <summary>Maps an item to its index in <see cref="Appends"/>.</summary>
     public Dictionary<string, int> Appended { get; } = new(StringComparer.Ordinal);
 
     public List<VersionRead> Reads { get; } = [];
 
-    /// <summary>The items of the longest list read, as places in <see cref="Appends"/>.</summary>
+    /// <summary>The items of the longest list read, as indexes into <see cref="Appends"/>.</summary>
     public int[] Longest { get; set; } = [];
 
     public int LongestReader { get; set; }
 }
 
-/// <summary>An item somebody appended.</summary>
+/// <summary>An item that a client tried to append.</summary>
 /// <param name="place">The operation that appended it.</param>
-/// <param name="mayBe">Whether that may have taken effect.</param>
+/// <param name="mayBe">Whether the operation may have taken effect.</param>
 internal sealed class ListItem(string text, int place, bool mayBe)
 {
     public string Text { get; } = text;
@@ -39,6 +41,6 @@ internal sealed class ListItem(string text, int place, bool mayBe)
     public int LastSeenBy { get; set; } = -1;
 }
 
-/// <summary>What an operation read.</summary>
+/// <summary>The version of a list that an operation read.</summary>
 /// <param name="Outside">How many of the items were there without the operation's own appends.</param>
 internal sealed record VersionRead(int Place, int[] Items, int Outside);

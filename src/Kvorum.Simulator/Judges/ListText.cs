@@ -4,8 +4,8 @@ using System.Text;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The judges' own reading of lists (a JSON array of strings, RFC 8259), so that no judge trusts the parser of the
-/// code it judges.
+/// Parses and formats lists (JSON arrays of strings, RFC 8259), so that the checkers do not depend on the parser of the
+/// code under test.
 /// </summary>
 internal static class ListText
 {

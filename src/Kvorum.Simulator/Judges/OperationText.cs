@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Operations as a few words, for explanations and pages.</summary>
+/// <summary>Formats operations briefly, for violation messages and report pages.</summary>
 internal static class OperationText
 {
     public static string Show(Operation operation) => string.Create(
@@ -15,7 +15,7 @@ internal static class OperationText
         return operation.IsLocal ? $"local {steps}" : steps;
     }
 
-    /// <summary>What the client was answered: "k1 = a; ok at revision 7".</summary>
+    /// <summary>Formats the response, such as "k1 = a; read at revision 7".</summary>
     public static string ShowAnswer(Operation operation)
     {
         if (operation.Outcome is not OperationOutcome.Done)

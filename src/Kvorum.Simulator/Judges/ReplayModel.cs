@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>A key space to replay operations on, with a way back, and the deepest contradiction found.</summary>
+/// <summary>
+/// A model of the key space for replaying operations, with an undo log. It records the contradiction at the highest
+/// revision reached.
+/// </summary>
 internal sealed class ReplayModel
 {
     private readonly TotalOrder _order;
@@ -27,23 +30,25 @@ internal sealed class ReplayModel
 
     public int Mark => _undo.Count;
 
-    /// <summary>What is stored under a key now.</summary>
+    /// <summary>The key's current value.</summary>
     public int ValueOf(int key) => _state[key];
 
-    /// <summary>The revision of the deepest contradiction.</summary>
+    /// <summary>The revision of the recorded contradiction.</summary>
     public long FailedRevision { get; private set; } = -1;
 
-    /// <summary>Who contradicts; −1 when a revision had no candidate.</summary>
+    /// <summary>The operation that contradicts the model; −1 if no operation could have created the revision.</summary>
     public int FailedPlace { get; private set; } = -1;
 
     public string FailedAnomaly { get; private set; } = "";
 
     public string FailedReason { get; private set; } = "";
 
-    /// <summary>Whether the last contradiction is about keys no choice can have touched.</summary>
+    /// <summary>
+    /// Whether the last contradiction involves only keys that no search choice affects, so backtracking is useless.
+    /// </summary>
     public bool IsFailureCertain { get; private set; }
 
-    /// <summary>From here on nothing is taken back.</summary>
+    /// <summary>Clears the undo log, which makes the changes so far final.</summary>
     public void Commit() => _undo.Clear();
 
     public void UndoTo(int mark)
@@ -56,7 +61,7 @@ internal sealed class ReplayModel
         _undo.RemoveRange(mark, _undo.Count - mark);
     }
 
-    /// <summary>The keys of this operation depend on a choice.</summary>
+    /// <summary>Records that the keys which this operation changes depend on a search choice.</summary>
     public void MarkUncertain(int place)
     {
         foreach (var step in _order.Compiled.Steps(place))
@@ -65,7 +70,9 @@ internal sealed class ReplayModel
         }
     }
 
-    /// <summary>No operation fits a revision; kept when nothing deeper failed.</summary>
+    /// <summary>
+    /// Records that no operation fits a revision, unless a failure at that revision or later is recorded.
+    /// </summary>
     public void NoteMissing(long revision)
     {
         if (revision > FailedRevision)
@@ -74,7 +81,9 @@ internal sealed class ReplayModel
         }
     }
 
-    /// <summary>An operation that may have taken effect: true when it changes something here.</summary>
+    /// <summary>
+    /// Applies an operation as the candidate writer of a revision. Returns true if it fits and changes a key.
+    /// </summary>
     public bool TryChange(int place, long revision)
     {
         var mark = Mark;
@@ -103,7 +112,7 @@ internal sealed class ReplayModel
         return Mark > mark;
     }
 
-    /// <summary>An operation with an answer: true when the model gives the same one.</summary>
+    /// <summary>Applies a completed operation. Returns true if the model produces the same response.</summary>
     public bool TryAnswer(int place, long revision, bool mayChange)
     {
         var operation = _order[place];
@@ -184,7 +193,9 @@ internal sealed class ReplayModel
         _ => _state[step.Key],
     };
 
-    /// <summary>A write of the same value is a change too; a delete of nothing is none.</summary>
+    /// <summary>
+    /// Whether the step counts as a change. Rewriting the same value does; deleting an absent key does not.
+    /// </summary>
     private bool IsChange(in CompiledStep step, int value) =>
         step.Kind is StepKind.Write or StepKind.Append || _state[step.Key] != value;
 

@@ -1,12 +1,12 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Which operations took effect, which have a place in the order without being taken, and which such sets were met
-/// before, with which state.
+/// Tracks which operations <see cref="LinearizabilitySearch"/> has finished or tentatively placed, and remembers the
+/// visited combinations of these two sets and the key's state.
 /// </summary>
 /// <remarks>
-/// The two sets stand word beside word, and an operation that took effect is in both: where all is over, and where
-/// nothing has begun, both words are full or empty, and are left out of what is remembered.
+/// The words of the two bit sets are interleaved, and a finished operation is in both. Old operations thus form a
+/// prefix of full words and future ones a suffix of empty words, and neither is stored.
 /// </remarks>
 internal sealed class SearchMemo
 {
@@ -20,17 +20,19 @@ internal sealed class SearchMemo
         _words = new ulong[2 * ((answered + 63) / 64 + (unknown + 63) / 64)];
     }
 
-    /// <summary>Whether it took effect, or nothing can be taken any more that would come before it.</summary>
+    /// <summary>Whether the operation is finished: it was taken, or no remaining operation can precede it.</summary>
     public bool IsOver(int bit) => IsSet(bit, 0);
 
-    /// <summary>Whether it is over, or has a place.</summary>
+    /// <summary>Whether the operation is finished, or tentatively placed before a write that hides it.</summary>
     public bool IsPlaced(int bit) => IsSet(bit, 1);
 
     public void ToggleOver(int bit) => Toggle(bit, 0);
 
     public void TogglePlaced(int bit) => Toggle(bit, 1);
 
-    /// <summary>Notes the sets with this state; false when they were met before.</summary>
+    /// <summary>
+    /// Records the current sets with this state. Returns false if the combination was already visited.
+    /// </summary>
     public bool TryNote(int state, bool isUnobserved)
     {
         var full = 0;
@@ -60,14 +62,18 @@ internal sealed class SearchMemo
         _words[word + set] ^= mask;
     }
 
-    /// <summary>Operations with unknown outcome have words of their own: most of them are never taken.</summary>
+    /// <summary>
+    /// Locates an operation's bit. Operations of unknown outcome use separate words, because most are never taken.
+    /// </summary>
     private (int Word, ulong Mask) Position(int bit)
     {
         var position = bit < _answered ? bit : (_answered + 63) / 64 * 64 + bit - _answered;
         return (2 * (position / 64), 1UL << (position % 64));
     }
 
-    /// <summary>The words between the full and the empty ones, and the state.</summary>
+    /// <summary>
+    /// A visited search state, with the bit sets trimmed of leading full words and trailing empty words.
+    /// </summary>
     private readonly record struct Entry(int FullWords, int State, bool IsUnobserved, ulong[] Words)
     {
         public static readonly IEqualityComparer<Entry> Comparer = EqualityComparer<Entry>.Create(AreEqual, HashOf);

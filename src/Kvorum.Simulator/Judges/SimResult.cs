@@ -1,11 +1,11 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Something that must never be, and was.</summary>
-/// <param name="Rule">"R1" to "R13", "K1" to "K4", "V1", "V2", "Q1", or a judge's name.</param>
+/// <summary>A violated invariant or a failed history check.</summary>
+/// <param name="Rule">The invariant's id, such as "R1", or the name of a history checker.</param>
 /// <param name="At">Virtual time in microseconds.</param>
 public sealed record Violation(string Rule, string Explanation, long At);
 
-/// <summary>What came of a run.</summary>
+/// <summary>The result of a simulation run.</summary>
 public sealed record SimResult
 {
     public required SimPlan Plan { get; init; }
@@ -13,12 +13,12 @@ public sealed record SimResult
     /// <summary>Null when nothing was violated.</summary>
     public required Violation? Violation { get; init; }
 
-    /// <summary>64 bits chained over every event; equal in every process for the same plan.</summary>
+    /// <summary>A hash chained over every event. The same plan gives the same hash in every process.</summary>
     public required ulong TraceHash { get; init; }
 
     public required IReadOnlyList<Operation> History { get; init; }
 
-    /// <summary>What each judge said; the violation, if any, is made from the first that is not valid.</summary>
+    /// <summary>Each history checker's result. The first that is not valid becomes the run's violation.</summary>
     public required IReadOnlyList<Verdict> Verdicts { get; init; }
 
     /// <summary>Virtual time in microseconds.</summary>
@@ -26,15 +26,15 @@ public sealed record SimResult
 
     public required long Events { get; init; }
 
-    /// <summary>Faults that took effect, messages dropped and the like, by name.</summary>
+    /// <summary>Counts of injected faults, dropped messages and similar events, by name.</summary>
     public required IReadOnlyDictionary<string, long> Injected { get; init; }
 
-    /// <summary>Interesting states that were reached, by name, with how often.</summary>
+    /// <summary>Coverage counters: how often each named state was reached.</summary>
     public required IReadOnlyDictionary<string, long> Marks { get; init; }
 
     /// <summary>
-    /// True when too many copies were lost for anybody to go on and every affected node stopped and said why, as it
-    /// must.
+    /// Whether too many replicas were lost to continue, and every affected node correctly stopped and reported the
+    /// reason.
     /// </summary>
     public required bool IsSafeHalt { get; init; }
 }

@@ -2,16 +2,16 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What an operation may do to the state, as far as its steps and its answer tell.</summary>
+/// <summary>Whether an operation changed the state, as far as its steps and its response show.</summary>
 internal enum ChangeKind : byte
 {
-    /// <summary>A read, a failed compare, or an operation that is not judged.</summary>
+    /// <summary>A read, a failed comparison, or an operation without a known revision.</summary>
     None = 0,
 
-    /// <summary>Deletes only: it changed something if there was something to delete.</summary>
+    /// <summary>The operation only deletes, so it changed the state only if a key existed.</summary>
     Maybe = 1,
 
-    /// <summary>It wrote or appended.</summary>
+    /// <summary>The operation wrote or appended.</summary>
     Sure = 2,
 }
 
@@ -57,10 +57,10 @@ internal sealed class TotalOrder
 
     public ChangeKind[] Changes { get; }
 
-    /// <summary>Operations with a revision, ordered by it.</summary>
+    /// <summary>The operations with a known revision, in revision order.</summary>
     public int[] Placed { get; }
 
-    /// <summary>Operations that may have taken effect at a revision nobody told, ordered by invocation.</summary>
+    /// <summary>The writes that may have taken effect at an unknown revision, in invocation order.</summary>
     public int[] Unknown { get; }
 
     public Operation this[int place] => Compiled.Operations[place];
@@ -72,7 +72,7 @@ internal sealed class TotalOrder
         new(TotalOrderJudge.Name, VerdictKind.Violation, anomaly, explanation,
             [.. places.Select(place => this[place].Number)]);
 
-    /// <summary>Two operations that claim to be the same change, or one before the first.</summary>
+    /// <summary>Finds two writes that report the same revision, or a revision below the lowest possible one.</summary>
     public Verdict? FindReusedRevision()
     {
         var previous = -1;
@@ -104,7 +104,9 @@ internal sealed class TotalOrder
         return null;
     }
 
-    /// <summary>An operation whose revision is below one that was completed before it began.</summary>
+    /// <summary>
+    /// Finds an operation that its revision orders before another that had returned before it was invoked.
+    /// </summary>
     public Verdict? FindStale()
     {
         foreach (var place in Placed)
@@ -126,7 +128,7 @@ internal sealed class TotalOrder
         return null;
     }
 
-    /// <summary>More revisions nobody claims than operations with unknown outcome.</summary>
+    /// <summary>Reports a violation if unclaimed revisions outnumber the writes of unknown outcome.</summary>
     public Verdict? FindLostRevision()
     {
         var claimed = 0L;
@@ -148,7 +150,7 @@ internal sealed class TotalOrder
             + $"{Unknown.Length} writes have an unknown outcome."), Placed[^1]);
     }
 
-    /// <summary>An operation for a person: number, client and what it does.</summary>
+    /// <summary>Formats an operation's number, client and steps for a message.</summary>
     public string Show(int place) => OperationText.Show(this[place]);
 
     private static ChangeKind ChangeOf(ReadOnlySpan<CompiledStep> steps)
@@ -167,7 +169,9 @@ internal sealed class TotalOrder
         return change;
     }
 
-    /// <summary>By key, then by place: an array sort alone is not stable.</summary>
+    /// <summary>
+    /// Sorts operation indexes by a key. Ties are ordered by index, because Array.Sort is not stable.
+    /// </summary>
     private static int[] SortBy(List<int> places, Func<int, long> key)
     {
         var sorted = places.ToArray();

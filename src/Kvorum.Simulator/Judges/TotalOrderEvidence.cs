@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Contradictions that one read and the write it names are enough to see, whatever unknown operations did. Values and
-/// items are unique, so a value tells who wrote it.
+/// Finds contradictions between a read and the write that it saw, which hold regardless of operations of unknown
+/// outcome. Values and items are unique, so a value identifies its writer.
 /// </summary>
 internal sealed class TotalOrderEvidence
 {

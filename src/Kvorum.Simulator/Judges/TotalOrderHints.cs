@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What reads tell about where unknown operations took effect. It only rules out what a replay would find impossible
-/// later, so that the search rarely goes wrong; the replay decides.
+/// Infers from reads at which revisions the operations of unknown outcome took effect. This only excludes choices that
+/// the replay would reject later, so that it rarely has to backtrack.
 /// </summary>
 internal sealed class TotalOrderHints
 {
@@ -68,9 +68,10 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// Asks each key alone which unknown operations it needs. A key that no choice explains is a violation for sure.
+    /// Determines for each key separately which operations of unknown outcome it requires. Returns a violation if no
+    /// choice explains a key's responses.
     /// </summary>
-    /// <param name="stepsMax">Events looked at per key; a key that needs more is left to the replay.</param>
+    /// <param name="stepsMax">The search limit per key. A key that exceeds it is left to the replay.</param>
     public Verdict? FindUnexplainedKey(int stepsMax)
     {
         if (_order.Unknown.Length == 0)
@@ -101,7 +102,7 @@ internal sealed class TotalOrderHints
         return null;
     }
 
-    /// <summary>Matches the revisions nobody claims with unknown operations, before any replay.</summary>
+    /// <summary>Matches unclaimed revisions with operations of unknown outcome, before the replay starts.</summary>
     public GapMatching Match()
     {
         var gaps = new List<(long Revision, bool IsOptional)>();
@@ -128,12 +129,12 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// The unknown operations that may have made a revision, likeliest first: those that reads or a key alone demand,
-    /// then those nobody would have noticed, the latest invoked first, then the rest.
+    /// Lists the operations of unknown outcome that may have created a revision, likeliest first: those that a read or
+    /// a per-key search requires, then those that no client would have noticed (newest first), then the rest.
     /// </summary>
-    /// <param name="next">The first placed operation at this revision or above.</param>
-    /// <param name="valueOf">What is stored under a key just before it.</param>
-    /// <param name="preferred">The best of those not demanded.</param>
+    /// <param name="next">The position of the first operation with this revision or a higher one.</param>
+    /// <param name="valueOf">Returns a key's value just before the revision.</param>
+    /// <param name="preferred">The operation to list first among those that are not required.</param>
     public List<int> Unknown(long revision, int next, Func<int, int> valueOf, int preferred = -1)
     {
         var deadline = next < _deadlines.Length ? _deadlines[next] : long.MaxValue;
@@ -188,14 +189,16 @@ internal sealed class TotalOrderHints
         return next >= _deadlines.Length || _order[place].Invoked <= _deadlines[next];
     }
 
-    /// <summary>The first placed operation at this revision or above.</summary>
+    /// <summary>
+    /// The position in <see cref="TotalOrder.Placed"/> of the first operation with this revision or a higher one.
+    /// </summary>
     private int NextAt(long revision) =>
         LowerBound(_order.Placed.Length, at => _order[_order.Placed[at]].Revision >= revision);
 
     private long UnclaimedUpTo(long revision) =>
         revision - _order.EmptyRevision - LowerBound(_claimed.Length, at => _claimed[at] > revision);
 
-    /// <summary>The first place from which on a rising condition holds.</summary>
+    /// <summary>Finds by binary search the first index at which a monotonic predicate holds.</summary>
     private static int LowerBound(int count, Func<int, bool> holds)
     {
         var low = 0;
@@ -284,7 +287,9 @@ internal sealed class TotalOrderHints
         }
     }
 
-    /// <summary>Items of unknown operations lie between the revisions of their neighbours in the list.</summary>
+    /// <summary>
+    /// Bounds the revision of each append of unknown outcome by the revisions of its neighbours in a list.
+    /// </summary>
     private void WalkList(int key, int list, long readAt)
     {
         var values = _order.Compiled.Values;
@@ -319,7 +324,7 @@ internal sealed class TotalOrderHints
         _windows[place] = new Span(Math.Max(window.From, after), Math.Min(window.To, upTo));
     }
 
-    /// <summary>A key was the same after <paramref name="From"/> up to and including <paramref name="To"/>.</summary>
+    /// <summary>The revisions above <paramref name="From"/>, up to and including <paramref name="To"/>.</summary>
     private readonly record struct Span(long From, long To) : IComparable<Span>
     {
         public int CompareTo(Span other) => From != other.From ? From.CompareTo(other.From) : To.CompareTo(other.To);

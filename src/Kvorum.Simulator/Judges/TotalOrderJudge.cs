@@ -1,17 +1,17 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Believes the revisions that answers carry and checks that they make sense: each change has a revision of its own,
-/// later operations have later revisions, and a replay in revision order gives every answer. That is strict
-/// serializability of whole transactions, for the price of a sort.
+/// Checks the order that the responses' revisions define: each change has its own revision, revisions respect real
+/// time, and a replay in revision order reproduces every response. This checks strict serializability of transactions
+/// at about the cost of a sort.
 /// </summary>
 /// <remarks>
-/// A revision that no answer claims must be explained by an operation with unknown outcome; which one is searched for.
-/// Operations answered without a revision count as unknown when they write and are left out when they read. Compares
-/// of an operation look at the state before it; seen values count for reads, seen lengths for appends.
+/// For each revision that no response claims, the checker searches for an operation of unknown outcome that created it.
+/// A write acknowledged without a revision counts as unknown, and such a read is ignored. Comparisons use the state
+/// before their operation. Reads are checked by value, and appends by length.
 /// </remarks>
-/// <param name="emptyRevision">The revision of a store nobody has written to.</param>
-/// <param name="attemptsMax">Placements of unknown operations tried before the judge gives up.</param>
+/// <param name="emptyRevision">The revision of an empty store.</param>
+/// <param name="attemptsMax">How many placements of operations of unknown outcome to try before giving up.</param>
 public sealed class TotalOrderJudge(long emptyRevision = 1, int attemptsMax = 100_000) : IJudge
 {
     internal const string Name = "total order";

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Replays a history in revision order on a model of the key space. A revision that no answer claims is a choice among
-/// the operations with unknown outcome; a contradiction later takes choices back until one fits.
+/// Replays a history in revision order on a model of the key space. For a revision that no response claims, it chooses
+/// an operation of unknown outcome, and backtracks if a contradiction follows.
 /// </summary>
 internal sealed class TotalOrderReplay
 {
@@ -91,7 +91,7 @@ internal sealed class TotalOrderReplay
         return TryNextAlternative();
     }
 
-    /// <summary>Takes the newest choice back and tries what is left of it; drops it when nothing is.</summary>
+    /// <summary>Undoes the newest choice and tries its remaining alternatives. Drops the choice if none fits.</summary>
     private bool TryNextAlternative()
     {
         var choice = _choices[^1];
@@ -133,7 +133,9 @@ internal sealed class TotalOrderReplay
         }
     }
 
-    /// <summary>Whoever else was told this revision found the state as it is now, and left it so.</summary>
+    /// <summary>
+    /// Checks that all other operations with this revision saw the current state and did not change it.
+    /// </summary>
     private bool AnswerOthers(long revision, int changer)
     {
         while (_next < _order.Placed.Length && _order[_order.Placed[_next]].Revision == revision)
@@ -148,8 +150,11 @@ internal sealed class TotalOrderReplay
         return true;
     }
 
-    /// <summary>Who can have made a change that nobody surely made: deletes that claim it, then the unknown.</summary>
-    /// <remarks>Lazy: nearly always the first one fits.</remarks>
+    /// <summary>
+    /// Yields the candidates for a revision with no definite writer: deletes that report it, then operations of unknown
+    /// outcome.
+    /// </summary>
+    /// <remarks>The enumeration is lazy because the first candidate nearly always fits.</remarks>
     private IEnumerator<int> Alternatives(long revision, int next)
     {
         var deletes = new List<int>();
@@ -207,7 +212,7 @@ internal sealed class TotalOrderReplay
     {
         public long Revision { get; } = revision;
 
-        /// <summary>Where this revision's operations begin.</summary>
+        /// <summary>The position in <see cref="TotalOrder.Placed"/> where this revision's operations begin.</summary>
         public int Next { get; } = next;
 
         public int Mark { get; } = mark;

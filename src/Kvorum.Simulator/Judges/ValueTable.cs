@@ -1,14 +1,14 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Values as numbers: equal values have equal numbers, a list's number leads to the number of the list with one more
-/// item, so a state is compared in one step however long the list.
+/// Interns values as integer ids, with lists stored in a trie. Appending to a list and comparing two values therefore
+/// take constant time.
 /// </summary>
 internal sealed class ValueTable
 {
     public const int Absent = 0;
 
-    /// <summary>What an append to a value that is no list leads to: nothing.</summary>
+    /// <summary>The result of appending to a value that is not a list.</summary>
     public const int Refused = -1;
 
     private const int EmptyList = 1;
@@ -20,7 +20,7 @@ internal sealed class ValueTable
     private readonly List<string> _itemTexts = [];
     private readonly List<string> _parsed = [];
 
-    /// <summary>The number of a value; <see cref="Absent"/> for null.</summary>
+    /// <summary>Returns a value's id; <see cref="Absent"/> for null.</summary>
     public int OfText(string? text)
     {
         if (text is null)
@@ -51,7 +51,7 @@ internal sealed class ValueTable
         return id;
     }
 
-    /// <summary>The number of an item of lists.</summary>
+    /// <summary>Returns a list item's id.</summary>
     public int Item(string item)
     {
         if (!_items.TryGetValue(item, out var id))
@@ -85,7 +85,7 @@ internal sealed class ValueTable
         return longer;
     }
 
-    /// <summary>Items in a list; −1 when the value is none.</summary>
+    /// <summary>The number of items in a list; −1 if the value is not a list.</summary>
     public int Length(int value) => _nodes[value].Length;
 
     /// <summary>The last item of a list; −1 when there is none.</summary>
@@ -94,7 +94,7 @@ internal sealed class ValueTable
     /// <summary>A list without its last item.</summary>
     public int Shorter(int value) => _nodes[value].Parent;
 
-    /// <summary>For explanations: the value as text, long ones cut.</summary>
+    /// <summary>Formats a value for a message, abbreviating long ones.</summary>
     public string Show(int value)
     {
         if (value == Absent)
@@ -118,7 +118,7 @@ internal sealed class ValueTable
         return Cut(text);
     }
 
-    /// <summary>A text of at most 80 letters: explanations are read by people.</summary>
+    /// <summary>Abbreviates a text to at most 80 characters, to keep messages readable.</summary>
     public static string Cut(string text) => text.Length <= 80 ? text : $"{text[..40]}…{text[^39..]}";
 
     private readonly record struct Node(string? Text, int Parent, int Item, int Length);

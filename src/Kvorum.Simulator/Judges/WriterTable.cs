@@ -1,9 +1,9 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Who wrote which value, and which changes of a key have a revision.</summary>
+/// <summary>Indexes the writer of each value, and each key's changes that have a known revision.</summary>
 internal sealed class WriterTable
 {
-    /// <summary>The value was written by more than one operation, so it tells nothing.</summary>
+    /// <summary>Marks a value that several operations wrote, so that its writer cannot be identified.</summary>
     public const int Several = -2;
 
     private readonly TotalOrder _order;
@@ -42,7 +42,9 @@ internal sealed class WriterTable
         }
     }
 
-    /// <summary>The place of the operation that made this value; null when there is none.</summary>
+    /// <summary>
+    /// The index of the operation that produced this value, or <see cref="Several"/>; null if there is none.
+    /// </summary>
     public int? WriterOf(int key, int value)
     {
         var values = _order.Compiled.Values;
@@ -69,7 +71,7 @@ internal sealed class WriterTable
     /// <summary>Whether an operation with unknown outcome may have deleted the key.</summary>
     public bool MayVanish(int key) => _mayVanish[key];
 
-    /// <summary>Whether a write or append was answered with this revision.</summary>
+    /// <summary>Whether the response to a write or append reported this revision.</summary>
     public bool IsClaimed(long revision) => _claimed.Contains(revision);
 
     /// <summary>
@@ -143,6 +145,6 @@ internal sealed class WriterTable
         }
     }
 
-    /// <param name="IsPresent">Whether the key was there after it.</param>
+    /// <param name="IsPresent">Whether the key existed after the change.</param>
     internal readonly record struct Change(int Place, bool IsPresent);
 }

@@ -4,18 +4,18 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Planned operations as commands and queries of the node, and answers as observations.</summary>
+/// <summary>Converts planned operations to node commands and queries, and responses to observations.</summary>
 internal static class ClientCommands
 {
-    /// <summary>A plain read of one key, or of a lease, needs no log entry; everything else does.</summary>
+    /// <summary>Whether the operation is a single read of a key or lease, which needs no log entry.</summary>
     public static bool IsQuery(PlannedOperation operation) =>
         operation.Steps is [{ Kind: StepKind.Read or StepKind.ReadAt or StepKind.TimeToLive }];
 
-    /// <summary>Whether it is a command by itself, no step of a transaction.</summary>
+    /// <summary>Whether this kind of step is a standalone command that cannot be part of a transaction.</summary>
     public static bool IsAlone(StepKind kind) => kind is StepKind.Grant or StepKind.KeepAlive or StepKind.Revoke
         or StepKind.TimeToLive or StepKind.Compact;
 
-    /// <summary>Whether it leaves something in the log that another copy would repeat.</summary>
+    /// <summary>Whether the operation has an effect that a duplicate in the log would repeat.</summary>
     /// <remarks>A renewal without a session, as real clients send it, may be repeated freely.</remarks>
     public static bool IsWrite(PlannedOperation operation)
     {
@@ -31,7 +31,9 @@ internal static class ClientCommands
         return false;
     }
 
-    /// <summary>A read of one key, every second one as the range up to the key with the next last letter.</summary>
+    /// <summary>
+    /// Builds the query for a read of one key. Even-numbered operations read the key as a prefix range.
+    /// </summary>
     public static RangeQuery QueryOf(PlannedOperation operation)
     {
         var key = Bytes(operation.Steps[0].Key);
@@ -45,8 +47,8 @@ internal static class ClientCommands
     public static long LeaseOf(Step step) => long.Parse(step.Key, CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// The operation with the revisions it asks for, which were planned as distances from the newest one its client
-    /// knows. Never 0: that would be the newest there is.
+    /// Resolves the operation's revisions, which were planned as offsets from the newest one that its client knows. The
+    /// result is at least 1, because 0 would mean the current revision.
     /// </summary>
     public static PlannedOperation At(PlannedOperation operation, long newest)
     {
@@ -64,7 +66,7 @@ internal static class ClientCommands
         };
     }
 
-    /// <summary>What a range answered that does not lie in it; null when all is well.</summary>
+    /// <summary>Describes a returned key that lies outside the requested range; null if there is none.</summary>
     public static string? Outside(PlannedOperation operation, RangeResult result)
     {
         var start = Bytes(operation.Steps[0].Key);
@@ -109,11 +111,13 @@ internal static class ClientCommands
         };
     }
 
-    /// <summary>What a query's answer shows.</summary>
+    /// <summary>Returns the steps with the observation from a query's response.</summary>
     public static IReadOnlyList<Step> Seen(IReadOnlyList<Step> steps, RangeResult result) =>
         [steps[0] with { Seen = Observed(result, steps[0].Key) }];
 
-    /// <summary>What a command's answer shows; nothing after a compare that failed.</summary>
+    /// <summary>
+    /// Returns the steps with the observations from a command's response, or unchanged if a comparison failed.
+    /// </summary>
     public static IReadOnlyList<Step> Seen(IReadOnlyList<Step> steps, in CommandResult result, out bool hasSucceeded)
     {
         hasSucceeded = true;
@@ -132,7 +136,7 @@ internal static class ClientCommands
         var next = 0;
         for (var i = 0; i < seen.Length; i++)
         {
-            // A transaction that was torn apart answers for fewer steps: what was not answered was not seen.
+            // A transaction that a bug has split returns too few results. The remaining steps get no observation.
             seen[i] = steps[i].Kind is StepKind.CompareValue || next == txn.Results.Count
                 ? steps[i]
                 : txn.Results[next++] switch
@@ -208,12 +212,12 @@ internal static class ClientCommands
         return new Txn(compares, operations, []);
     }
 
-    /// <summary>A key that is absent has version 0.</summary>
+    /// <summary>Builds a comparison with a value, or with version 0 if the key must be absent.</summary>
     private static Compare CompareOf(ReadOnlyMemory<byte> key, string? value) => value is null
         ? new Compare(key, CompareTarget.Version, CompareOperator.Equal) { Number = 0 }
         : new Compare(key, CompareTarget.Value, CompareOperator.Equal) { Value = Bytes(value) };
 
-    /// <summary>Seconds, or revisions from the newest.</summary>
+    /// <summary>Parses the step's argument: a TTL in seconds, or a revision offset.</summary>
     private static long Number(Step step) => long.Parse(step.Argument ?? "0", CultureInfo.InvariantCulture);
 
     private static ReadOnlyMemory<byte> Bytes(string? text) => Encoding.UTF8.GetBytes(text ?? "");

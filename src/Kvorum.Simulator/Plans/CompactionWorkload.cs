@@ -3,20 +3,20 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Draws clients that compact, close to the newest revision or exactly at a delete's, perhaps twice the same; and read
-/// what was, by itself and in transactions that write, on both sides of what is still there.
+/// Generates compactions near the newest revision or exactly at a delete, sometimes repeated. It also generates
+/// historical reads on both sides of the compacted revision, alone and in transactions that write.
 /// </summary>
 internal static class CompactionWorkload
 {
     private const int NumberFirst = 20_000_000;
 
-    /// <summary>The most operations around one compaction.</summary>
+    /// <summary>The number of operation numbers reserved for each compaction and its related operations.</summary>
     private const int NumbersPerTurn = 16;
 
     private const long CompactionsBegin = 700_000;
     private const long Minute = 60_000_000;
 
-    /// <summary>How many revisions clients look back, and a few of them ahead.</summary>
+    /// <summary>The bound on how many revisions into the past a client reads or compacts.</summary>
     private const int RevisionsMax = 20;
 
     public static void Draw(KeyedChance random, SimSettings settings, List<PlannedOperation> operations)
@@ -46,7 +46,7 @@ internal static class CompactionWorkload
             var kind = chance.Below(8);
             if (kind < 4)
             {
-                // What this client knows as the newest revision is then that of its delete, when there was one.
+                // If the delete removes a key, the client then compacts exactly at the delete's revision.
                 Add(client, at, new Step(StepKind.Delete, Workload.Register(settings, chance, at), null, null));
                 Compact(client, at, 0);
             }

@@ -1,9 +1,9 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What can go wrong by plan. Stable numbers: they are in scenario files' replay lines.</summary>
+/// <summary>The kinds of fault that a plan can inject. The values must stay stable for runs to be replayable.</summary>
 public enum FaultKind : byte
 {
-    // Network (reliability: N5 to N12). Nodes is the group cut off, or the two ends of a link.
+    // Network faults. Nodes is the isolated group, or the two ends of a link.
     Partition = 1,
     OneWay = 2,
     Bridge = 3,
@@ -14,7 +14,7 @@ public enum FaultKind : byte
     CorruptFrame = 8,
     ClientCut = 9,
 
-    // Process (P1 to P10).
+    // Process faults.
     Crash = 20,
     CrashAtDiskOperation = 21,
     CrashAfterSend = 22,
@@ -23,18 +23,18 @@ public enum FaultKind : byte
     PowerLoss = 25,
     GracefulStop = 26,
 
-    // Amount in decimal digits, DSOO. D: 1 when the node is down for Duration first. S: syncs between the next
-    // snapshot's rename and the kill; below 100, the kill follows a rename in the log's directory. OO: the disk
-    // operation of the recovery at which the power fails.
+    // Amount has the decimal digits DSOO. D is 1 if the node is first down for Duration. S is the number of syncs
+    // between the next snapshot's rename and the kill; if Amount is below 100, the kill follows a rename in the log
+    // directory instead. OO is the disk operation during recovery at which the power fails.
     KillThenPowerLoss = 27,
 
-    // For Duration the process runs for a moment after each pause of Amount, while its clock goes on.
+    // For Duration, the process alternates between pauses of Amount and brief runs. Its clock keeps running.
     Starve = 35,
 
-    // For Duration each turn of the applier takes Amount; on every node if that is odd, as for a large delete.
+    // For Duration, each turn of the applier takes Amount. An odd Amount slows all nodes, as a large delete does.
     SlowApply = 36,
 
-    // Disk (D1 to D18).
+    // Disk faults.
     SlowDisk = 40,
     SyncError = 41,
     ReadError = 42,
@@ -47,18 +47,18 @@ public enum FaultKind : byte
     TornTail = 49,
     StaleWrite = 50,
 
-    // Beyond tolerance (D13 on a majority, D16): in runs that say so only. Nodes is whose copies are destroyed.
+    // Data loss beyond the cluster's tolerance, only in runs that enable it. Nodes lists the nodes that lose data.
     WipedMajority = 51,
     RottenCopies = 52,
 
     // ENOSPC from any call that writes, as on a copy-on-write file system. Amount: per million calls.
     NoSpace = 53,
 
-    // Clocks (C1 to C3).
+    // Clock faults.
     ClockDrift = 60,
     ClockJump = 61,
 
-    // Membership and leadership (M1 to M8).
+    // Membership and leadership changes.
     AddMember = 80,
     RemoveMember = 81,
     ReplaceMember = 82,
@@ -68,33 +68,39 @@ public enum FaultKind : byte
     UpdateMember = 86,
     MoveMember = 87,
 
-    // Upgrades. UpgradeNode takes the first old node from Nodes on. With an odd Amount, FinalizeUpgrade races with the
-    // rollback of the preceding node.
+    // Upgrades. UpgradeNode upgrades the first node that has the old build, searching from the one in Nodes. With an
+    // odd Amount, FinalizeUpgrade races with a rollback of the preceding node.
     UpgradeNode = 100,
     RollBackNode = 101,
     FinalizeUpgrade = 102,
 }
 
-/// <summary>One planned fault. A plan is a list of these, so that any of them can be taken out.</summary>
-/// <param name="Number">Its key for further draws; it stays when others are removed.</param>
+/// <summary>
+/// One planned fault. A plan lists its faults explicitly, so that the shrinker can remove any of them.
+/// </summary>
+/// <param name="Number">The key of the fault's random draws. It is unchanged when other faults are removed.</param>
 /// <param name="At">Virtual time in microseconds.</param>
-/// <param name="Duration">How long it lasts; 0 for faults of a moment.</param>
-/// <param name="Nodes">Whom it hits, by place in the cluster from 1; meaning depends on the kind.</param>
-/// <param name="Amount">Kind's own number: disk operations until the crash, bytes, parts per million.</param>
+/// <param name="Duration">How long the fault lasts; 0 if it is instantaneous.</param>
+/// <param name="Nodes">The affected node slots, numbered from 1. Their meaning depends on the kind.</param>
+/// <param name="Amount">
+/// A kind-specific quantity, such as disk operations until the crash, bytes, or parts per million.
+/// </param>
 public sealed record Fault(int Number, FaultKind Kind, long At, long Duration, IReadOnlyList<int> Nodes, long Amount);
 
 /// <summary>One planned request of a client.</summary>
-/// <param name="Number">Its key for further draws.</param>
-/// <param name="At">When it is sent; later when the client's previous one is still under way.</param>
+/// <param name="Number">The key of the operation's random draws.</param>
+/// <param name="At">The earliest send time. The client first finishes its previous request.</param>
 /// <param name="Steps">What it does; <see cref="Step.Seen"/> is null.</param>
-/// <param name="IsLocal">A read without a barrier.</param>
-/// <param name="HasSession">A write with a session stamp; without one no retry after "unknown".</param>
+/// <param name="IsLocal">Whether it is a possibly stale read, which skips the read barrier.</param>
+/// <param name="HasSession">
+/// Whether the write has a session stamp. Without one, it is not retried after an unknown outcome.
+/// </param>
 public sealed record PlannedOperation(
     int Number, int Client, long At, IReadOnlyList<Step> Steps, bool IsLocal, bool HasSession);
 
 /// <summary>
-/// Everything a run does, explicitly: made from a seed, from a scenario file, or by the shrinker. Same plan, same trace
-/// hash, in every process and build configuration.
+/// The complete input of a run, created from a seed, from a scenario file or by the shrinker. A plan gives the same
+/// trace hash in every process and build configuration.
 /// </summary>
 public sealed record SimPlan(
     ulong Seed, SimSettings Settings, IReadOnlyList<Fault> Faults, IReadOnlyList<PlannedOperation> Operations);

@@ -3,23 +3,23 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Draws what clients do with leases: put keys on them, some that everybody writes and some that few leases share, keep
-/// them alive, stop to do so, come a moment before the end or after it, revoke them, ask for them and for their keys.
+/// Generates lease operations. Clients attach keys (common ones, or ones that a few leases share), renew regularly or
+/// close to expiry, stop renewing, revoke, and query leases and their keys.
 /// </summary>
 internal static class LeaseWorkload
 {
     private const int NumberFirst = 1_000_000;
 
-    /// <summary>The most operations around one lease.</summary>
+    /// <summary>The number of operation numbers reserved for each lease.</summary>
     private const int NumbersPerLease = 32;
 
-    /// <summary>So many leases, one after the other, have a key that nobody else writes.</summary>
+    /// <summary>The number of consecutive leases that share one key, which no other workload writes.</summary>
     private const int LeasesPerKey = 4;
 
     private const long LeasesBegin = 500_000;
     private const long Second = 1_000_000;
 
-    /// <summary>From one operation of a client to the next that belongs to it.</summary>
+    /// <summary>The delay in microseconds before each write that follows a grant.</summary>
     private const long Moment = 1_000;
 
     private static readonly int[] Seconds = [1, 1, 2, 2, 5, 10];
@@ -43,7 +43,9 @@ internal static class LeaseWorkload
         DrawTtlWrites(new ChanceSource(random, ChanceStream.Workload, 0x2000000UL), settings, operations);
     }
 
-    /// <summary>On keys that others overwrite and delete, and on a few that are left to expire.</summary>
+    /// <summary>
+    /// Generates writes with a TTL, both to keys that others overwrite and delete and to a few that are left to expire.
+    /// </summary>
     private static void DrawTtlWrites(ChanceSource chance, SimSettings settings, List<PlannedOperation> operations)
     {
         var count = settings.TtlWritesPerMinute * settings.SafetyPhase / (60 * Second);
@@ -57,7 +59,7 @@ internal static class LeaseWorkload
         }
     }
 
-    /// <summary>One lease, from grant to end.</summary>
+    /// <summary>Generates the operations of one lease, from its grant to its expiry or revocation.</summary>
     private sealed class Life(SimSettings settings, ChanceSource chance, int lease, List<PlannedOperation> operations)
     {
         private readonly string _id = lease.ToString(CultureInfo.InvariantCulture);
@@ -101,7 +103,9 @@ internal static class LeaseWorkload
             }
         }
 
-        /// <summary>As clients do: three times within its life. Then they stop.</summary>
+        /// <summary>
+        /// Renews the lease three times per TTL, as real clients do, and then stops. Returns the last renewal's time.
+        /// </summary>
         private long Keep(long at, int seconds)
         {
             for (var rounds = 1 + chance.Below(8); rounds > 0; rounds--)
@@ -114,8 +118,8 @@ internal static class LeaseWorkload
         }
 
         /// <summary>
-        /// When the leader is about to end it, an election timeout after its time: as much later as it may take to
-        /// commit and apply a renewal.
+        /// Plans renewals that race with the expiry, which the leader proposes one election timeout after the TTL. A
+        /// random offset covers the time that it takes to commit and apply a renewal.
         /// </summary>
         private long KeepAtTheBrink(long at, int seconds)
         {
@@ -129,7 +133,9 @@ internal static class LeaseWorkload
             return at;
         }
 
-        /// <summary>Plainly, or as one who takes a lock.</summary>
+        /// <summary>
+        /// Writes a key with the lease, either unconditionally or only if the key is absent, as a lock does.
+        /// </summary>
         private void Write(long at)
         {
             var key = chance.Below(2) == 0 ? _key : Workload.Register(settings, chance, at);

@@ -1,18 +1,19 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What a run beyond tolerance destroys: once, and more than the cluster can stand. Drawn from a stream of its own, so
-/// that a seed's other draws are what they were.
+/// Plans the single fault that destroys more data than the cluster tolerates. It uses a separate random stream, so it
+/// does not affect a seed's other draws.
 /// </summary>
 internal static class LossPlan
 {
-    /// <summary>One seed in so many.</summary>
+    /// <summary>One in this many seeds loses more data than the cluster tolerates.</summary>
     private const int Share = 16;
 
     public static bool IsBeyondTolerance(ulong seed) => Source(seed).Below(Share) == 0;
 
     /// <summary>
-    /// Faults that a run beyond tolerance spares: what they destroy besides could not be told from the loss itself.
+    /// Whether a run beyond tolerance omits this kind of fault, because its damage would be indistinguishable from the
+    /// planned loss.
     /// </summary>
     public static bool Spares(FaultKind kind) => kind
         is (>= FaultKind.BitRot and <= FaultKind.StaleWrite)
@@ -28,7 +29,7 @@ internal static class LossPlan
         var places = Enumerable.Range(1, voters).ToList();
         chance.Shuffle(places);
 
-        // Who wipes every directory has founded a new cluster: nobody is left to say otherwise.
+        // Never wipe all voters: that would be indistinguishable from creating a new cluster.
         var kind = voters > 1 ? chance.Pick([FaultKind.WipedMajority, FaultKind.RottenCopies]) : FaultKind.RottenCopies;
         var most = kind is FaultKind.WipedMajority ? voters - 1 : voters;
         var count = (int)chance.Between(Math.Min(most, voters / 2 + 1), most);

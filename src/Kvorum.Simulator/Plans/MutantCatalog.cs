@@ -1,15 +1,15 @@
 namespace Kvorum.Simulator;
 
-/// <summary>A seeded bug: what a team once wrote by mistake.</summary>
-/// <param name="Number">Its number in docs/simulator.md; it stays, whatever is added.</param>
-/// <param name="Bug">"A node that …".</param>
+/// <summary>A realistic bug that is seeded into the code to verify that the simulator finds it.</summary>
+/// <param name="Number">The bug's stable number in docs/simulator.md.</param>
+/// <param name="Bug">A description that completes the sentence "A node that …".</param>
 /// <param name="Origin">Where it was found; empty for a classic.</param>
 public sealed record Mutant(int Number, string Bug, string Origin)
 {
-    /// <summary>The last one about consensus itself.</summary>
+    /// <summary>The highest number of the core consensus bugs.</summary>
     public const int RaftLast = 24;
 
-    /// <summary>How many seeds it may survive: 2,000 when it is about consensus, else 20,000.</summary>
+    /// <summary>The number of seeds within which the bug must be found.</summary>
     public int SeedsMax => Number <= RaftLast ? 2_000 : 20_000;
 }
 
@@ -106,7 +106,7 @@ public static class MutantCatalog
     ];
 
     /// <summary>Switches one seeded bug on in this process, or off with 0.</summary>
-    /// <exception cref="NotSupportedException">An ordinary build, and a number other than 0.</exception>
+    /// <exception cref="NotSupportedException">The number is not 0, and the build has no seeded bugs.</exception>
     public static void SwitchOn(int number)
     {
 #if MUTANTS

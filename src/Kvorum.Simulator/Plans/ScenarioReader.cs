@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Gathers a scenario line by line. What it throws says only what was expected.</summary>
+/// <summary>
+/// Parses a scenario line by line. Its exception messages name only the expected input; the caller adds the context.
+/// </summary>
 internal sealed class ScenarioReader
 {
     private const string FaultForm = "'fault NUMBER KIND at SECONDS [for SECONDS] nodes N N … [amount N]'";
@@ -12,7 +14,7 @@ internal sealed class ScenarioReader
         + "'write K V lease L', 'grant L SECONDS', 'keep-alive L', 'revoke L', 'time-to-live L', 'compact N', "
         + "'write K V ttl SECONDS' or 'read K at N'";
 
-    /// <summary>The run waits in the end until all leases are over.</summary>
+    /// <summary>The maximum TTL. It is low because a run waits for all leases to expire before it ends.</summary>
     private const int LeaseSecondsMax = 60;
 
     private static readonly CultureInfo Invariant = CultureInfo.InvariantCulture;
@@ -31,7 +33,7 @@ internal sealed class ScenarioReader
     private ulong _seed;
     private SimSettings _settings = new();
 
-    /// <summary>Nothing but comments so far.</summary>
+    /// <summary>Whether only comments and blank lines have been read.</summary>
     public bool IsEmpty => _names.Count + _faults.Count + _operations.Count == 0;
 
     public Scenario Scenario => new(_title, _finds, _story, new SimPlan(_seed, _settings, _faults, _operations));
@@ -161,7 +163,9 @@ internal sealed class ScenarioReader
         }
     }
 
-    /// <summary>Leases and compactions are commands of their own, and a lease is granted once.</summary>
+    /// <summary>
+    /// Rejects a lease or compaction step inside a transaction, and a second grant of the same lease.
+    /// </summary>
     private void CheckAlone(PlannedOperation operation)
     {
         if (operation.Steps.Count > 1

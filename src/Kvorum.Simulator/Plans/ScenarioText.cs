@@ -3,14 +3,14 @@ using System.Text;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Plans as text that a person can read and write; docs/simulator.md has the grammar.</summary>
+/// <summary>Formats and parses scenario files. The grammar is in docs/simulator.md.</summary>
 /// <remarks>
 /// One thing per line: "title …", "finds 13", "seed 42", "set voters 5", "fault 3 Crash at 12.5 for 2 nodes 1 2",
 /// "operation 17 client 2 at 3.21 session: append k1 a17; read k3". Times in seconds. '#' begins a comment line.
 /// </remarks>
 public static class ScenarioText
 {
-    /// <summary>A plan as text; <see cref="Parse"/> gives it back.</summary>
+    /// <summary>Formats a scenario as text that <see cref="Parse"/> accepts.</summary>
     public static string Format(Scenario scenario)
     {
         var text = new StringBuilder();

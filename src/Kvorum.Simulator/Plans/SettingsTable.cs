@@ -3,25 +3,34 @@ namespace Kvorum.Simulator;
 /// <summary>The settings of a run by name, for scenario files and for the shrinker.</summary>
 internal static class SettingsTable
 {
-    /// <summary>The setting that says which seeded bug was switched on: no property of the plan itself.</summary>
+    /// <summary>
+    /// The name of the setting that records which seeded bug was active. It does not affect the plan itself.
+    /// </summary>
     public const string MutantName = "mutant";
 
     private const long MillionMax = 1_000_000;
 
     private const long PerMinuteMax = 60_000;
 
-    /// <summary>The nodes of a new cluster must meet before one of them is cut off, or they wait for it.</summary>
+    /// <summary>
+    /// The shortest safety phase. A new cluster's nodes must all connect before one is cut off, or they wait for it.
+    /// </summary>
     private const long SafetyPhaseMin = 500_000;
 
-    /// <summary>Within this a majority answers and replicas become equal.</summary>
+    /// <summary>
+    /// The shortest liveness or convergence phase: the time within which a majority must respond and replicas must
+    /// converge.
+    /// </summary>
     private const long PromiseMin = 20_000_000;
 
     private const long PhaseMax = 600_000_000;
 
-    /// <summary>Far above it no leader comes to be.</summary>
+    /// <summary>The maximum mean delay of a message or sync. With much longer delays, no leader is elected.</summary>
     private const long DelayMax = 100_000;
 
-    /// <summary>One way. Above 150 ms a scenario must raise its timeouts, as an operator would.</summary>
+    /// <summary>
+    /// The maximum one-way latency. Above 150 ms a scenario must raise its timeouts, as an operator would.
+    /// </summary>
     private const long DistanceMax = 500_000;
 
     private static readonly Setting[] OfTheCluster =
@@ -145,17 +154,18 @@ internal static class SettingsTable
         new(MutantName, s => s.Mutant, (s, v) => s with { Mutant = (int)v }),
     ];
 
-    /// <summary>All of them but the drawn fault rates, which a plan has as explicit faults.</summary>
+    /// <summary>All settings except the fault rates, because a plan lists its faults explicitly.</summary>
     public static IReadOnlyList<Setting> All { get; } = [.. OfTheCluster, .. OfItsSurroundings];
 
     /// <summary>
-    /// How long faults strike. The other phases are promises: shorter ones would break rule V1 by themselves.
+    /// The length of the phase that injects faults. The other phases are deadlines, so shortening them would itself
+    /// violate V1.
     /// </summary>
     public static Setting SafetyPhase { get; } = All.First(setting => setting.Name == "safety-phase-us");
 
     private static readonly SimSettings Default = new();
 
-    /// <summary>Those that differ from the default.</summary>
+    /// <summary>Lists the settings that differ from their defaults.</summary>
     public static IEnumerable<Setting> Changed(SimSettings settings) =>
         All.Where(setting => setting.Get(settings) != setting.Get(Default));
 
@@ -167,11 +177,11 @@ internal static class SettingsTable
 
 /// <summary>One setting: its name in scenario files, how to read it, how to change it.</summary>
 /// <param name="Min">The smallest value that a scenario file may have.</param>
-/// <param name="Max">The largest.</param>
+/// <param name="Max">The largest value that a scenario file may have.</param>
 internal sealed record Setting(
     string Name, Func<SimSettings, long> Get, Func<SimSettings, long, SimSettings> With, long Min = 0,
     long Max = int.MaxValue)
 {
-    /// <summary>Of times and sizes: more than any run takes.</summary>
+    /// <summary>An upper bound for times and sizes that is larger than any run needs.</summary>
     public const long LongMax = 1_000_000_000_000;
 }

@@ -1,15 +1,15 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What one simulated run is made of, drawn from the seed ("swarm": every dimension may be off, tiny or extreme), or
-/// written in a scenario file. Times in virtual microseconds, rates per million.
+/// The settings of one simulation run, drawn from its seed or read from a scenario file. Times are in virtual
+/// microseconds.
 /// </summary>
 public sealed record SimSettings
 {
-    /// <summary>The most nodes that a run ever has, those that come and go included.</summary>
+    /// <summary>The maximum number of nodes in a run, including those that join or leave.</summary>
     internal const int PlacesMax = 12;
 
-    /// <summary>The most voters, drawn, given or grown to.</summary>
+    /// <summary>The maximum number of voters, initially or after membership changes.</summary>
     public const int VotersMax = 7;
 
     // The cluster.
@@ -29,7 +29,9 @@ public sealed record SimSettings
 
     public long WalSegmentBytes { get; init; } = 64 * 1024;
 
-    /// <summary>Followers without watchers let the commit index wait for the next entries or tick.</summary>
+    /// <summary>
+    /// Whether followers without watchers receive a new commit index only with the next entries or tick.
+    /// </summary>
     public bool DefersCommitNotices { get; init; }
 
     public long SnapshotLogBytes { get; init; } = 32 * 1024;
@@ -46,29 +48,29 @@ public sealed record SimSettings
     /// <summary>Every second value drawn for a register is padded to this length.</summary>
     public int ValueBytes { get; init; }
 
-    /// <summary>Client sessions unused for this long are forgotten, at least a second.</summary>
+    /// <summary>The idle time after which a client session expires; at least one second.</summary>
     public long SessionIdle { get; init; } = 3_600_000_000;
 
-    // The work.
+    // The workload.
     public int Clients { get; init; } = 4;
 
     public int Keys { get; init; } = 8;
 
     public int OperationsPerSecond { get; init; } = 20;
 
-    /// <summary>Leases that clients begin, per simulated minute.</summary>
+    /// <summary>The number of leases granted per simulated minute.</summary>
     public int LeasesPerMinute { get; init; }
 
     /// <summary>Writes with a time to live, per simulated minute; only where leases are used too.</summary>
     public int TtlWritesPerMinute { get; init; }
 
-    /// <summary>How often the leader writes down what is left of leases, at least a tenth of a second.</summary>
+    /// <summary>The interval at which the leader checkpoints the remaining TTLs; at least 100 ms.</summary>
     public long LeaseCheckpoint { get; init; } = 300_000_000;
 
-    /// <summary>How often clients look back, and mostly compact before that, per simulated minute.</summary>
+    /// <summary>Rounds of historical reads per simulated minute. Most rounds start with a compaction.</summary>
     public int CompactionsPerMinute { get; init; }
 
-    /// <summary>About the quota of a node, which differs by node and start; 0 for none.</summary>
+    /// <summary>The base of each node's storage quota, which varies by node and restart; 0 for no quota.</summary>
     public int QuotaBytes { get; init; }
 
     /// <summary>How often an administrator sets or removes the quota of a prefix or user.</summary>
@@ -87,7 +89,9 @@ public sealed record SimSettings
 
     public int DuplicatePerMillion { get; init; }
 
-    /// <summary>Copies that arrive seconds to minutes later, across restarts of both ends.</summary>
+    /// <summary>
+    /// The rate of duplicate messages that arrive up to a minute late, even after both nodes have restarted.
+    /// </summary>
     public int LateDuplicatePerMillion { get; init; }
 
     public int ReorderPerMillion { get; init; }
@@ -99,10 +103,12 @@ public sealed record SimSettings
     /// <summary>Added to the delay between nodes at different sites, in each direction.</summary>
     public int SiteDelay { get; init; }
 
-    /// <summary>What each direction between two nodes carries; 0: frames take no time. No seed draws this.</summary>
+    /// <summary>The bandwidth of each link and direction; 0 for unlimited. Never set by a seed.</summary>
     public int LinkBytesPerSecond { get; init; }
 
-    /// <summary>Nodes are assigned to so many sites in turn; by default each has its own.</summary>
+    /// <summary>
+    /// The number of sites, to which nodes are assigned round-robin. By default each node has its own.
+    /// </summary>
     public int Sites { get; init; } = PlacesMax;
 
     /// <summary>Messages whose delay is 10 to 1,000 times the mean.</summary>
@@ -114,45 +120,51 @@ public sealed record SimSettings
     /// <summary>Syncs that take 10 to 1,000 times the mean.</summary>
     public int SlowSyncPerMillion { get; init; }
 
-    /// <summary>How long the state machine's worker is kept from each turn; 0 for not at all.</summary>
+    /// <summary>The mean delay before each turn of the apply worker; 0 for none.</summary>
     public int ApplyDelayMean { get; init; }
 
-    /// <summary>What a crash leaves of unsynced writes: 0 nothing, 1 all, 2 a prefix, 3 any subset, torn.</summary>
+    /// <summary>
+    /// Which unsynced writes survive a power loss: 0 none, 1 all, 2 a prefix, 3 any subset of their sectors.
+    /// </summary>
     public int CrashKeeps { get; init; } = 3;
 
-    // The clocks: node i's rate is 1 + drift, alternating in sign; jumps are faults.
+    // Clocks: even-numbered nodes run fast by this amount, and odd-numbered nodes slow. Jumps are planned faults.
     public int ClockDriftPerMillion { get; init; }
 
-    /// <summary>Clients that watch keys, on connections that end again and again.</summary>
+    /// <summary>The number of clients that watch keys. Their connections break repeatedly.</summary>
     public int Watchers { get; init; }
 
-    /// <summary>Nodes up to this number start with the latest build, the others with one of version 1.</summary>
+    /// <summary>
+    /// Nodes up to this number start with the latest build; the others support only cluster version 1.
+    /// </summary>
     public int NewBuilds { get; init; }
 
     /// <summary>How often an administrator changes a permission; 0 leaves authentication off.</summary>
     public int AuthChangesPerMinute { get; init; }
 
-    /// <summary>A decimal digit for each node, the last for node 1; 0 gives every node the default.</summary>
+    /// <summary>
+    /// The leader priorities, one decimal digit per node, with node 1 rightmost. 0 gives all nodes the default.
+    /// </summary>
     public int LeaderPriorities { get; init; }
 
-    /// <summary>The node that is slow while faults strike; 0 for none.</summary>
+    /// <summary>The node that is slow during the safety phase; 0 for none.</summary>
     public int SlowMember { get; init; }
 
-    /// <summary>What is slow on that node: 0 its disk, 1 its links, 2 its process.</summary>
+    /// <summary>The slow part of <see cref="SlowMember"/>: 0 its disk, 1 its links, 2 its process.</summary>
     public int SlowPart { get; init; }
 
-    /// <summary>The disks follow the rules of Windows for open files. No seed draws this.</summary>
+    /// <summary>Whether the disks enforce Windows' restrictions on open files. Never set by a seed.</summary>
     public bool HasWindowsDisk { get; init; }
 
-    // The planned faults: at most so many per simulated minute, 0 for off. See FaultKind.
+    // The rate of each enabled kind of planned fault.
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 
     /// <summary>
-    /// The plan destroys more copies than the cluster can survive, once; what is expected is a safe halt.
+    /// Whether the plan includes one loss of more replicas than the cluster tolerates, which requires a safe halt.
     /// </summary>
     public bool IsBeyondTolerance { get; init; }
 
-    /// <summary>When not 0, this mutant was active (builds with -p:Mutants=true only).</summary>
+    /// <summary>The number of the active seeded bug, or 0. Seeded bugs need a build with -p:Mutants=true.</summary>
     public int Mutant { get; init; }
 
     internal int PriorityOf(int place) => LeaderPriorities == 0

@@ -1,9 +1,11 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Draws what a run is made of: every dimension may be off, tiny or extreme.</summary>
+/// <summary>Draws a run's settings for swarm testing: each feature or fault may be disabled, rare or extreme.</summary>
 internal static class SwarmSettings
 {
-    /// <summary>Strikes are many only for kinds that the cluster recovers from by itself.</summary>
+    /// <summary>
+    /// The limits per kind of fault. Only faults that the cluster recovers from unaided get high rates.
+    /// </summary>
     private static readonly (FaultKind Kind, int OnPercent, int PerMinuteMax, long DurationMax)[] Kinds =
     [
         (FaultKind.Partition, 50, 30, 8_000_000),
@@ -84,7 +86,10 @@ internal static class SwarmSettings
         return SlowApplies(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 63), settings);
     }
 
-    /// <summary>Not with little memory: a stall would fill the backlog, and delay expiries beyond rule L1.</summary>
+    /// <summary>
+    /// Adds apply stalls to some runs with leases. Skips runs with little memory, where a stall would fill the backlog
+    /// and delay expiries beyond what L1 allows.
+    /// </summary>
     private static SimSettings SlowApplies(ChanceSource chance, SimSettings settings) =>
         settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || chance.Below(2) == 0
         || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax
@@ -101,13 +106,17 @@ internal static class SwarmSettings
             SlowPart = chance.Below(3),
         };
 
-    /// <summary>Quotas that history soon fills, and some that live data fills. Not with old builds.</summary>
+    /// <summary>
+    /// Gives some runs a storage quota that history, or even live data, soon fills. Skips runs with old builds.
+    /// </summary>
     private static SimSettings Quota(ChanceSource chance, SimSettings settings) =>
         chance.Below(5) != 0 || settings.IsBeyondTolerance || settings.NewBuilds != SimSettings.PlacesMax
             ? settings
             : settings with { QuotaBytes = chance.Pick([1_500, 2_500, 6_000, 20_000]) };
 
-    /// <summary>In every second run with users, and in some without.</summary>
+    /// <summary>
+    /// Enables quota changes in half of the runs with authentication, and in an eighth of the others.
+    /// </summary>
     private static SimSettings Tenants(ChanceSource chance, SimSettings settings) =>
         chance.Below(settings.AuthChangesPerMinute > 0 ? 2 : 8) != 0 || settings.IsBeyondTolerance
             ? settings
@@ -148,8 +157,8 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// A memory limit that a few values fill, so that most of the log is on disk only. Not on slow links or disks,
-    /// where the small windows that follow from it would not carry the load.
+    /// Gives some runs so little memory that most of the log is only on disk. Skips runs with slow links or disks,
+    /// where the resulting small windows could not sustain the load.
     /// </summary>
     private static SimSettings Memory(ChanceSource chance, SimSettings settings) =>
         chance.Below(4) != 0 || settings.DelayMean > 2_000 || settings.SyncMean > 3_000 ? settings : settings with
@@ -162,8 +171,8 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// Round trips of up to 300 ms between sites. That is promised for the default timeouts and windows, so shorter
-    /// timeouts and tiny windows are raised.
+    /// Gives some runs round trips of up to 300 ms between sites. Kvorum supports these with the default timeouts and
+    /// windows, so short timeouts and tiny windows are raised.
     /// </summary>
     private static SimSettings Distance(ChanceSource chance, SimSettings settings) =>
         chance.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
@@ -178,7 +187,9 @@ internal static class SwarmSettings
             SnapshotChunksInflightMax = Math.Max(8, settings.SnapshotChunksInflightMax),
         };
 
-    /// <summary>Half of the runs with kills roll and cut their log often, so that there is something to hit.</summary>
+    /// <summary>
+    /// Adds disk faults. Half of the runs with kills roll and truncate the log often, so that kills hit those steps.
+    /// </summary>
     private static SimSettings Disks(ChanceSource chance, SimSettings settings)
     {
         var rates = Faults(chance, DiskKinds);
@@ -188,7 +199,9 @@ internal static class SwarmSettings
             : settings;
     }
 
-    /// <summary>Nodes join a distant cluster whose writes never pause, as they would after any other fault.</summary>
+    /// <summary>
+    /// Makes some high-latency runs add members under constant load. Other faults are off, as they would pause writes.
+    /// </summary>
     private static SimSettings BusyJoin(ChanceSource chance, SimSettings settings) =>
         chance.Below(5) != 0 || settings.SiteDelay == 0 || settings.IsBeyondTolerance ? settings : settings with
         {
@@ -206,9 +219,9 @@ internal static class SwarmSettings
         : settings with { Watchers = chance.Pick([0, 0, 0, 1, 4]) };
 
     /// <summary>
-    /// Sessions that expire while the run lasts. What a client sends must have come or be lost for good by then, or the
-    /// first command of a session, sent twice, may rightly take effect twice: so no copies minutes later and no paused
-    /// nodes with requests in their sockets, and a limit above every delay and patience together.
+    /// Lets sessions expire in some runs. If a duplicate of a session's first command arrived after the expiry, it
+    /// could legitimately take effect again. Runs with late duplicates or pauses are therefore skipped, and the idle
+    /// limit exceeds all delays and timeouts combined.
     /// </summary>
     private static SimSettings Sessions(ChanceSource chance, SimSettings settings)
     {
@@ -219,8 +232,8 @@ internal static class SwarmSettings
 
     private static SimSettings Cluster(ChanceSource chance)
     {
-        // Heartbeat and election: 100 ms / 1 s as shipped, and far from it. Ticks are mostly longer than shipped: more
-        // of them only cost time.
+        // Use the default heartbeat interval and election timeout (100 ms and 1 s), or very different ones. Most ticks
+        // are longer than the default, because more ticks only slow the simulation down.
         var (tick, heartbeat, election) = chance.Pick<(int Tick, int Heartbeat, int Election)>(
         [
             (10_000, 10, 100), (20_000, 5, 50), (10_000, 3, 27), (25_000, 4, 21), (50_000, 2, 20), (50_000, 2, 40),
@@ -251,7 +264,7 @@ internal static class SwarmSettings
     }
 
     /// <summary>
-    /// One entry at a time over a slow way is what a run may be about; that clients then wait long, too, is not a bug.
+    /// Raises the client timeout when small replication windows meet slow links or disks, where long waits are no bug.
     /// </summary>
     private static SimSettings WithPatience(SimSettings settings)
     {
@@ -286,12 +299,12 @@ internal static class SwarmSettings
         };
     }
 
-    /// <summary>Learners from the beginning, and operators who change who is a member and who leads.</summary>
+    /// <summary>Adds initial learners, membership changes and leadership transfers.</summary>
     private static SimSettings Members(ChanceSource chance, SimSettings settings, bool isCalm)
     {
         if (settings.IsBeyondTolerance)
         {
-            return settings; // What such a run loses must be all that it is about.
+            return settings; // Such a run tests only the planned data loss.
         }
 
         settings = settings with { Learners = chance.Pick([0, 0, 0, 1, 2, 3]) };

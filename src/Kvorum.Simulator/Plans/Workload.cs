@@ -1,14 +1,18 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Draws what the clients ask: even keys are registers, odd ones lists.</summary>
+/// <summary>
+/// Generates the client operations. Even-numbered keys are registers, and odd-numbered keys are lists.
+/// </summary>
 internal static class Workload
 {
-    /// <summary>Requests of a key before another takes its place: a judge's work grows faster than that.</summary>
+    /// <summary>
+    /// The mean number of operations on a key before it is replaced. Checking time grows superlinearly with it.
+    /// </summary>
     private const int OperationsPerKey = 40;
 
     private const long Begins = 100_000;
 
-    /// <summary>When the first client begins to rest, where sessions expire: by then it has used its own.</summary>
+    /// <summary>When client 1 goes idle to let its session expire. By then it has used the session.</summary>
     private const long RestBegins = 3_000_000;
 
     public static IReadOnlyList<PlannedOperation> Draw(ulong seed, SimSettings settings)
@@ -29,17 +33,17 @@ internal static class Workload
         return operations;
     }
 
-    /// <summary>When clients ask for the last time.</summary>
+    /// <summary>The time at which the planned workload ends.</summary>
     public static long End(SimSettings settings) => settings.SafetyPhase + settings.LivenessPhase / 2;
 
-    /// <summary>Any client that does not rest.</summary>
+    /// <summary>Picks a random client, avoiding client 1 while it idles to let its session expire.</summary>
     public static int Client(SimSettings settings, ChanceSource chance, long at)
     {
         var client = 1 + chance.Below(settings.Clients);
         return client == 1 && Rests(settings, at) ? 2 : client;
     }
 
-    /// <summary>A register that is in use at a time.</summary>
+    /// <summary>Picks one of the register keys that are in use at the given time.</summary>
     public static string Register(SimSettings settings, ChanceSource chance, long at) =>
         Register(settings, chance, Turn(settings, (int)((at - Begins) / Gap(settings))));
 
@@ -48,7 +52,9 @@ internal static class Workload
     private static int Turn(SimSettings settings, int number) =>
         number / (OperationsPerKey * Math.Max(2, settings.Keys));
 
-    /// <summary>Long enough that its session expires, also by a clock that is slow.</summary>
+    /// <summary>
+    /// Whether client 1 is idle at this time. It idles long enough for its session to expire even on a slow clock.
+    /// </summary>
     private static bool Rests(SimSettings settings, long at)
     {
         var restEnds = RestBegins + settings.SessionIdle + (settings.SessionIdle / 2);
@@ -76,7 +82,7 @@ internal static class Workload
             _ => Several(number, settings, chance, turn),
         };
 
-        // A delete carries nothing to know it by in the log but its stamp.
+        // A delete has no unique value, so it needs a session stamp to be identified in the log.
         return new PlannedOperation(number, client, at, steps, false, hasSession || steps[0].Kind is StepKind.Delete);
     }
 
@@ -91,7 +97,7 @@ internal static class Workload
         ];
     }
 
-    /// <summary>Reads and appends of several lists at once; no key is written twice.</summary>
+    /// <summary>Generates a transaction that reads and appends to several lists, writing each at most once.</summary>
     private static List<Step> Several(int number, SimSettings settings, ChanceSource chance, int turn)
     {
         var steps = new List<Step>();

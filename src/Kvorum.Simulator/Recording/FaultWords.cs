@@ -3,17 +3,19 @@ using System.Text.Json;
 
 namespace Kvorum.Simulator;
 
-/// <summary>A fault as an event of a recording (docs/formats.md): for people, and for a picture of the links.</summary>
+/// <summary>
+/// A fault event in a recording (docs/formats.md), with a description and the affected nodes or links.
+/// </summary>
 internal readonly record struct ToldFault(string Id, string Kind, string Text)
 {
-    /// <summary>Links: who is not heard by each of <see cref="To"/>.</summary>
+    /// <summary>For a one-way cut, the nodes whose messages do not reach <see cref="To"/>.</summary>
     public IReadOnlyList<int> From { get; init; } = [];
 
     public IReadOnlyList<int> To { get; init; } = [];
 
     public IReadOnlyList<int> Nodes { get; init; } = [];
 
-    /// <summary>Links between these are hit, in both directions.</summary>
+    /// <summary>Groups of nodes. The fault affects the links between the groups, in both directions.</summary>
     public IReadOnlyList<IReadOnlyList<int>> Groups { get; init; } = [];
 
     public decimal? Amount { get; init; }
@@ -68,12 +70,12 @@ internal readonly record struct ToldFault(string Id, string Kind, string Text)
     }
 }
 
-/// <summary>Planned faults in sentences.</summary>
+/// <summary>Describes planned faults for a recording.</summary>
 internal static class FaultWords
 {
     public static string Name(int place) => Text($"n{place}");
 
-    /// <summary>Whether it ends after its duration; else it is a moment.</summary>
+    /// <summary>Whether the fault is shown as lasting for its duration, instead of as an instant.</summary>
     public static bool Lasts(Fault fault) => fault.Kind switch
     {
         FaultKind.CrashAtDiskOperation or FaultKind.CrashAfterSend or FaultKind.KillThenPowerLoss => false,
@@ -83,7 +85,7 @@ internal static class FaultWords
         _ => fault.Kind < FaultKind.SlowDisk,
     };
 
-    /// <summary>What an operator asks a node for: no fault to people. Null for everything else.</summary>
+    /// <summary>Describes a planned event that is an operator's request; null for a real fault.</summary>
     public static string? Request(Fault fault) => fault.Kind switch
     {
         FaultKind.AddMember => "is asked to add a node",
@@ -99,7 +101,7 @@ internal static class FaultWords
         _ => null,
     };
 
-    /// <param name="count">How many nodes there are by now.</param>
+    /// <param name="count">The current number of nodes.</param>
     public static IEnumerable<ToldFault> Of(Fault fault, int count)
     {
         var id = Text($"{fault.Number}");
@@ -108,8 +110,8 @@ internal static class FaultWords
         int[] rest = [.. all.Except(group)];
         return fault.Kind switch
         {
-            FaultKind.OldLeaderReturns when group.Length == 0 => [], // Nobody led.
-            FaultKind.Bridge when group.Length == 1 || rest.Length == 0 => [], // Nobody is left to be cut off.
+            FaultKind.OldLeaderReturns when group.Length == 0 => [], // There was no leader.
+            FaultKind.Bridge when group.Length == 1 || rest.Length == 0 => [], // One side is empty.
             FaultKind.MajoritiesRing => OfRing(id, all),
             FaultKind.OneWay when fault.Amount % 2 == 0 => [OfOneWay(id, group, rest)],
             FaultKind.OneWay => [OfOneWay(id, rest, group)],
@@ -118,7 +120,7 @@ internal static class FaultWords
         };
     }
 
-    /// <summary>A node outside the majority that is whole again.</summary>
+    /// <summary>Describes the links that stay cut between a node and the healed majority.</summary>
     public static IEnumerable<ToldFault> OfLeftBroken(int node, IReadOnlyList<int> majority, bool isMute, bool isDeaf)
     {
         if (isMute)
@@ -139,7 +141,9 @@ internal static class FaultWords
             To = to,
         };
 
-    /// <summary>Each node speaks with its neighbours on a ring only: just enough for a majority with itself.</summary>
+    /// <summary>
+    /// Describes a ring partition, in which each node reaches just enough neighbours to form a majority.
+    /// </summary>
     private static IEnumerable<ToldFault> OfRing(string id, int[] all)
     {
         foreach (var node in all)

@@ -4,12 +4,12 @@ using System.Text;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A history as one HTML file without anything outside it: a lane per client, the first impossible operation marked,
-/// the faults below. Same history, same bytes.
+/// Renders a history as a self-contained HTML page, with a lane per client, the faults below, and the first impossible
+/// operation highlighted. The output is deterministic.
 /// </summary>
 public static class HistoryPage
 {
-    /// <param name="verdict">What is wrong with the history; its first operation is the one to look at.</param>
+    /// <param name="verdict">The checker's result. Its first operation is highlighted.</param>
     /// <param name="replayCommand">The command line that plays the run again.</param>
     public static string Write(
         IReadOnlyList<Operation> history, IReadOnlyList<Fault> faults, Verdict verdict, string replayCommand)
@@ -55,7 +55,7 @@ public static class HistoryPage
     {
         for (var i = 0; i < operations.Length; i++)
         {
-            // An operation without an answer is drawn until its client goes on, with an open end.
+            // Draw an operation without a response as an open-ended bar up to the client's next operation.
             var operation = operations[i];
             var next = i + 1 < operations.Length ? operations[i + 1].Invoked : end;
             var to = operation.Returned == long.MaxValue ? Math.Max(operation.Invoked + 1, next) : operation.Returned;
@@ -142,7 +142,7 @@ public static class HistoryPage
     private static string Seconds(long microseconds) => string.Create(
         CultureInfo.InvariantCulture, $"{microseconds / 1_000_000}.{microseconds % 1_000_000:d6} s");
 
-    /// <summary>"OneWay" as "one way".</summary>
+    /// <summary>Splits a PascalCase name into lower-case words: "OneWay" becomes "one way".</summary>
     private static string WordsOf(string name)
     {
         var words = new StringBuilder();
@@ -155,7 +155,7 @@ public static class HistoryPage
         return words.ToString();
     }
 
-    /// <summary>Values are text, whatever is in them: nothing in a page comes from them but characters.</summary>
+    /// <summary>Escapes text for HTML, so that values cannot inject markup.</summary>
     private static string Text(string text) => text
         .Replace("&", "&amp;", StringComparison.Ordinal)
         .Replace("<", "&lt;", StringComparison.Ordinal)

@@ -1,6 +1,8 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What every page has: style, legend and the program that draws. Colours after Okabe and Ito.</summary>
+/// <summary>
+/// The fixed parts of a history page: styles, legend and script. The colours follow the Okabe-Ito palette.
+/// </summary>
 internal static class HistoryPageParts
 {
     public const string Head =

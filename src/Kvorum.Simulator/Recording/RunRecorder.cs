@@ -7,15 +7,15 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Writes a run as a recording (docs/formats.md), for people: what every node did and heard, what was done to it, what
-/// clients were answered, and what was violated. It only looks: it draws no chance and lets nothing happen.
+/// Writes a run as a recording (docs/formats.md): node events, messages, faults, client responses and any violation. It
+/// draws no random numbers and schedules no events, so it does not change the run.
 /// </summary>
 internal sealed class RunRecorder : WorldObserver
 {
-    /// <summary>What one node may tell between two looks at it, in bytes; far more than one step does.</summary>
+    /// <summary>The size of each node's event buffer, which is far more than one step produces.</summary>
     private const int RecordingBytes = 1024 * 1024;
 
-    /// <summary>Messages lost on a cut link are told together, so often (microseconds).</summary>
+    /// <summary>The interval, in microseconds, at which messages lost on cut links are recorded as one count.</summary>
     private const long LostInterval = 100_000;
 
     private readonly Stream _file;
@@ -154,7 +154,7 @@ internal sealed class RunRecorder : WorldObserver
         Pass();
         if (phase is not SimPhase.Safety)
         {
-            Heal(long.MaxValue); // Each later phase begins with that.
+            Heal(long.MaxValue); // Each later phase starts by healing faults.
         }
 
         var text = phase switch
@@ -184,7 +184,7 @@ internal sealed class RunRecorder : WorldObserver
         });
     }
 
-    /// <summary>Ends the recording with how the nodes were left, and with what was violated, if anything.</summary>
+    /// <summary>Ends the recording with the nodes' final states and the violation, if any.</summary>
     public void End(SimResult result)
     {
         _clock.Micros = result.SimulatedTime;
@@ -228,7 +228,7 @@ internal sealed class RunRecorder : WorldObserver
 
     private Recording Make(string name) => new(name, _clock, DateTimeOffset.UnixEpoch, RecordingBytes);
 
-    /// <summary>Time went on: faults ended meanwhile.</summary>
+    /// <summary>Advances the recording to the current time, and records expired faults and lost messages.</summary>
     private void Pass()
     {
         Heal(Now);
@@ -270,7 +270,7 @@ internal sealed class RunRecorder : WorldObserver
         _active.Add((until, ++_told), fault.Id);
     }
 
-    /// <summary>Tells the end of all faults that were to last up to a moment.</summary>
+    /// <summary>Records the end of every fault that expires by the given time.</summary>
     private void Heal(long until)
     {
         while (_active.Count > 0 && _active.Keys[0].Until <= until)
@@ -299,7 +299,9 @@ internal sealed class RunRecorder : WorldObserver
         Drain(source);
     }
 
-    /// <summary>What was told since the last look goes into the file at once: so it stands in order.</summary>
+    /// <summary>
+    /// Writes a source's new events to the file. Doing so immediately keeps all sources' events in time order.
+    /// </summary>
     private void Drain(Source source)
     {
         if (source.Recording.Newest == source.Saved)
@@ -321,20 +323,22 @@ internal sealed class RunRecorder : WorldObserver
         _lines.ResetWrittenCount();
     }
 
-    /// <summary>Who tells something, and how much of it is in the file.</summary>
+    /// <summary>
+    /// The event buffer of a node or of the simulator, and the position up to which it has been saved.
+    /// </summary>
     private sealed class Source(Recording recording)
     {
         public Recording Recording => recording;
 
         public ReplicaRecorder? Replica { get; set; }
 
-        /// <summary>Null while it is down.</summary>
+        /// <summary>The node's Raft state; null while the node is down.</summary>
         public RaftNode? Raft { get; set; }
 
         public long Saved { get; set; } = recording.Newest;
     }
 
-    /// <summary>The world's time: a node's own clock may be what is broken.</summary>
+    /// <summary>Provides the global virtual time, because a node's own clock may be faulty.</summary>
     private sealed class RunClock : TimeProvider
     {
         public long Micros { get; set; }

@@ -84,7 +84,7 @@ public sealed class ScriptedRun
 
     private void Execute(string[] words)
     {
-        // A command never shares its moment with what was recorded before it.
+        // Advance the clock so that the command's timestamp is later than all recorded events.
         RunUntil(_world.Now + 1);
         switch (words)
         {
@@ -148,7 +148,7 @@ public sealed class ScriptedRun
             _world.RunNext();
             if (_isViolated)
             {
-                _observers.Remove(_rules); // Its bookkeeping assumes that nothing was violated.
+                _observers.Remove(_rules); // The checker's state is invalid after a violation.
             }
         }
 

@@ -3,13 +3,13 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Answers about leases, compactions and the past, held against the log: whichever node was asked, it must say the same
-/// (K5), and a lease is there as long as it was promised (L1).
+/// Checks responses about leases, compactions and past revisions against the log. Every node must respond consistently
+/// with it (K5), and a lease must exist for its acknowledged TTL (L1).
 /// </summary>
 internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Marks marks)
 {
-    /// <param name="invoked">When the client began to ask.</param>
-    /// <returns>Rule and explanation; null for nothing wrong.</returns>
+    /// <param name="invoked">When the client invoked the operation.</param>
+    /// <returns>The violated invariant with an explanation, or null.</returns>
     public (string Rule, string Text)? Wrong(PlannedOperation operation, long invoked, in SimAnswer answer)
     {
         if (answer.Range is { } range)

@@ -3,7 +3,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Who may run which command, by plain lists and linear search. Shares no logic with the product.</summary>
+/// <summary>A reference model of authorization that uses plain lists and shares no logic with the product.</summary>
 internal sealed class AuthModel
 {
     private readonly List<(string User, string Role)> _roles = [];
@@ -12,7 +12,7 @@ internal sealed class AuthModel
 
     public bool IsEnabled { get; private set; }
 
-    /// <summary>Follows a change that succeeded.</summary>
+    /// <summary>Applies a successful change of roles, permissions or the authentication switch.</summary>
     public void Apply(AuthChange change)
     {
         IsEnabled = change.Action is AuthAction.Enable || (IsEnabled && change.Action is not AuthAction.Disable);
@@ -32,7 +32,7 @@ internal sealed class AuthModel
         }
     }
 
-    /// <summary>Follows a command that changed keys, to know which lease holds which.</summary>
+    /// <summary>Tracks which keys are attached to which lease, given a command that changed keys.</summary>
     public void Apply(Command? command, object? detail)
     {
         if (command is Txn txn && detail is TxnResult result)
@@ -88,7 +88,10 @@ internal sealed class AuthModel
         _ => [(KeyAccess.None, "only root", "")],
     };
 
-    /// <summary>The first uncovered key of a range is its start, or follows a permission directly.</summary>
+    /// <summary>
+    /// Whether the user's permissions cover a range. It suffices to test the range's start and the first key after each
+    /// permission.
+    /// </summary>
     private bool Covers(string user, KeyAccess access, string start, string end)
     {
         var held = _grants.FindAll(grant => (grant.Access & access) != 0 && _roles.Contains((user, grant.Role)));

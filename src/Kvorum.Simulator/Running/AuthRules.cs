@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A1: a command is refused exactly if the permissions at its log index forbid it, unless it is a retry. A2: a
-/// restarted node trusts its permissions only once it has applied the changes in its log, and does so in the end.
+/// A1: unless it is a retry, a command is refused if and only if the permissions at its log index forbid it.
+/// A2: a restarted node eventually trusts its permissions, but not before it has applied the changes in its log.
 /// </summary>
 internal sealed class AuthRules(SimRoster roster, Marks marks) : WorldObserver
 {

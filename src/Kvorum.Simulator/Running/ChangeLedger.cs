@@ -5,19 +5,19 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>One change of a key, as a watcher must be told of it.</summary>
+/// <summary>One change of a key, as a watcher must receive it.</summary>
 /// <param name="Value">What was written; null: the key was deleted.</param>
-/// <param name="IsCreated">The key was not there before.</param>
-/// <param name="Before">What it held before; null when it was not there.</param>
+/// <param name="IsCreated">Whether the key did not exist before.</param>
+/// <param name="Before">The previous value; null if the key did not exist.</param>
 internal readonly record struct WrittenValue(long Revision, string Key, string? Value, bool IsCreated, string? Before)
 {
-    /// <summary>The lease that the key is on from now on; 0 for none.</summary>
+    /// <summary>The lease that the key is attached to after the change; 0 for none.</summary>
     public long Lease { get; init; }
 }
 
 /// <summary>
-/// What every key was changed to, in order: the committed log, applied once more by a state machine of its own that
-/// nobody restarts, that takes no snapshot, that nobody watches and from which nothing is ever dropped.
+/// Records every change of every key by applying the committed log to a reference state machine. That machine never
+/// restarts or takes snapshots, and no recorded change is ever discarded.
 /// </summary>
 internal sealed class ChangeLedger : WorldObserver
 {
@@ -36,7 +36,7 @@ internal sealed class ChangeLedger : WorldObserver
         _machine.Written = OnWritten;
     }
 
-    /// <summary>By revision; of one revision in the order of writing.</summary>
+    /// <summary>All changes in revision order, and within a revision in write order.</summary>
     public IReadOnlyList<WrittenValue> Written => _written;
 
     public long Revision => _machine.Revision;
@@ -44,10 +44,10 @@ internal sealed class ChangeLedger : WorldObserver
     /// <summary>The newest revision that was compacted; 0 for none.</summary>
     public long Compacted => _compactions.Max;
 
-    /// <summary>Whether somebody compacted exactly this revision.</summary>
+    /// <summary>Whether a compaction at exactly this revision succeeded.</summary>
     public bool IsCompacted(long revision) => _compactions.Contains(revision);
 
-    /// <summary>What a key was at a revision; default when it was not there.</summary>
+    /// <summary>A key's value at a revision; default if the key did not exist.</summary>
     public WrittenValue ValueAt(string key, long revision)
     {
         if (_changesOf.TryGetValue(key, out var changes))

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The checkers' own test: planted divergences that each must report, and likenesses on which each must be silent. No
-/// seed can show that a checker is blind, because nothing is seen then.
+/// Tests the invariant checks on known good and bad cases. A normal run cannot reveal a check that never reports
+/// anything.
 /// </summary>
 internal static class CheckerSelfTest
 {
@@ -25,8 +25,8 @@ internal static class CheckerSelfTest
         ("a commit index that falls", true, () => Commits(4, 3)),
     ];
 
-    /// <summary>Puts every case to its checker.</summary>
-    /// <returns>The first one that was judged wrongly; null when the checkers see what they should.</returns>
+    /// <summary>Runs all cases.</summary>
+    /// <returns>The first case that was misjudged; null if all checks are right.</returns>
     public static Violation? Run()
     {
         foreach (var (planted, isWrong, check) in Cases)

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Disks that are slow, full, failing, or wrong (reliability D1 to D18).</summary>
+/// <summary>Injects disk faults: slowness, lack of space, I/O errors, corruption and data loss.</summary>
 internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver driver)
 {
     public void Strike(Fault fault)
@@ -53,11 +53,13 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
     }
 
-    /// <summary>Whether what is left looks like a log that never was longer.</summary>
+    /// <summary>Whether the fault can drop the log's tail undetectably, leaving a valid shorter log.</summary>
     public static bool IsTailLostUnseen(FaultKind kind) =>
         kind is FaultKind.MisdirectedWrite or FaultKind.LostWrite or FaultKind.OldBackup or FaultKind.TornTail;
 
-    /// <summary>Ends the process, does something to its disk, and starts it again, when that can be stood.</summary>
+    /// <summary>
+    /// Stops a node, alters its disk and restarts it, as soon as the cluster can tolerate the loss of its data.
+    /// </summary>
     private void Replace(SimNode node, Fault fault, Action change)
     {
         if (!driver.MayForget(node))
@@ -68,7 +70,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
 
         node.IsDamaged = true;
-        node.IsPoisoned = true; // What was damaged may show at any later start only.
+        node.IsPoisoned = true; // The damage may surface at any later start.
         node.UndetectedLoss ??= IsTailLostUnseen(fault.Kind) ? fault.Kind : null;
         node.Crash(CrashKeeps.Everything);
         change();
@@ -92,7 +94,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
     }
 
-    /// <summary>Flips bits at random places that hold something.</summary>
+    /// <summary>Flips random bits in random files.</summary>
     private void Rot(SimDisk disk, long flips, ChanceSource chance)
     {
         Span<byte> one = stackalloc byte[1];
@@ -113,7 +115,9 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
     }
 
-    /// <summary>Rather where something was written: most of a log segment is zeros that nobody will read.</summary>
+    /// <summary>
+    /// Picks a random offset, preferably near non-zero data, because most of a log segment is unused zeros.
+    /// </summary>
     private static long Place(SimFile file, ChanceSource chance)
     {
         const int Tries = 20;
@@ -133,7 +137,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         return offset;
     }
 
-    /// <summary>The newest write to the log never came; in its place is an earlier one, once more.</summary>
+    /// <summary>Replaces the newest log write with a copy of an earlier one.</summary>
     private static void RepeatWrite(SimDisk disk, ChanceSource chance)
     {
         var file = NewestLog(disk);
@@ -169,7 +173,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         return null;
     }
 
-    /// <summary>The last bytes written to the newest log segment are zeros again.</summary>
+    /// <summary>Zeroes the last bytes that were written to the newest log segment.</summary>
     private static void TearTail(SimDisk disk, int count)
     {
         if (NewestLog(disk) is not { } file)

@@ -6,8 +6,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What the log says became of each operation: found by its session stamp, or by the value it alone writes. Settles in
-/// the end what clients could not know, and finds answers that the log denies (R10).
+/// Finds each operation's effect in the log, by its session stamp or its unique value. At the end of a run it resolves
+/// unknown outcomes, and reports responses that contradict the log (R10).
 /// </summary>
 internal sealed class EffectLedger : WorldObserver
 {
@@ -17,7 +17,9 @@ internal sealed class EffectLedger : WorldObserver
     private LogIndex _highest;
     private long _trimmed;
 
-    /// <summary>The operation at this place of the history goes out under this stamp, or without one.</summary>
+    /// <summary>
+    /// Registers an operation that is being sent, by its session stamp or else by the values it writes.
+    /// </summary>
     public void Sent(int place, IReadOnlyList<Step> steps, SessionStamp? stamp)
     {
         if (stamp is { } known)
@@ -51,7 +53,9 @@ internal sealed class EffectLedger : WorldObserver
         }
     }
 
-    /// <summary>The history with nothing unknown in it: the run is over, nothing can take effect any more.</summary>
+    /// <summary>
+    /// Returns the history with unknown outcomes resolved from the log. Call it only after the run has ended.
+    /// </summary>
     public IReadOnlyList<Operation> Settle(IReadOnlyList<Operation> history)
     {
         var settled = new Operation[history.Count];

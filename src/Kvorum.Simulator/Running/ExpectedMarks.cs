@@ -1,16 +1,16 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What a sweep must have come across before its silence says anything: a fault that strikes nothing any more, or a
-/// dimension that is drawn no more, shows here.
+/// The coverage counters that a sweep must reach for a pass to be meaningful. A missing counter reveals a fault that
+/// has stopped having an effect, or a setting that is no longer drawn.
 /// </summary>
 /// <remarks>
-/// Every mark that each of four sweeps of 400 seeds reached 10 times or more. The others are too rare to be asked of a
-/// sweep: a tail that is lost, a snapshot that is gone while it is sent, a change asked of a leader that was deposed.
+/// The list holds the counters that each of four 400-seed sweeps reached at least 10 times. Others are too rare to
+/// require, such as a lost log tail or a snapshot deleted during its transfer.
 /// </remarks>
 public static class ExpectedMarks
 {
-    /// <summary>Fewer seeds may miss some by chance.</summary>
+    /// <summary>The smallest sweep that is checked, because a smaller one may miss counters by chance.</summary>
     public const long SeedsMin = 1_000;
 
     public static IReadOnlyList<string> All { get; } =
@@ -45,7 +45,9 @@ public static class ExpectedMarks
         "write.refused.by.quota", "write.refused.for.space", "write.waited.for.room",
     ];
 
-    /// <summary>Those that a sweep of at least <see cref="SeedsMin"/> seeds missed, in order.</summary>
+    /// <summary>
+    /// The expected counters that a sweep missed; empty if it had fewer than <see cref="SeedsMin"/> seeds.
+    /// </summary>
     public static IReadOnlyList<string> MissedBy(SweepTotals totals)
     {
         ArgumentNullException.ThrowIfNull(totals);

@@ -4,13 +4,13 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Keeps planned destruction within what the cluster can stand: at most a minority of voters is ever damaged, and a
-/// node forgets what it had promised only while a majority of others holds all that is committed, in the newest term,
-/// and all that the node itself acknowledged: a leader may still count that for a later commit.
+/// Limits data loss to what Raft can tolerate. At most a minority of voters is damaged. A node may lose durable data
+/// only if the newest term has a commit, and other voters that form a majority hold all committed entries and all
+/// entries that the node acknowledged, which a leader may still count.
 /// </summary>
 /// <remarks>
-/// Why so strict: a log whose tail was lost looks like one that was never longer, and an old copy of a directory looks
-/// whole. Nobody but the leader knows better, so while the others could elect a leader without it, no code can help.
+/// The rule must be this strict because a lost log tail or a restored old directory looks intact. Only the leader can
+/// detect it, so no implementation is safe if the others can elect a leader that lacks the entries.
 /// </remarks>
 internal sealed class FaultAtlas(SimRoster roster) : WorldObserver
 {
@@ -23,13 +23,13 @@ internal sealed class FaultAtlas(SimRoster roster) : WorldObserver
     /// <summary>How many voters, and those that are to become voters, may be damaged.</summary>
     public int DamagedMax => (roster.Committed.Voters.Length - 1) / 2;
 
-    /// <summary>The last entry anybody knows to be committed.</summary>
+    /// <summary>The last entry that any node knows to be committed.</summary>
     public EntryId Committed => _committed;
 
-    /// <summary>Whether the node has something of the cluster's log on its disk.</summary>
+    /// <summary>Whether the node has synced any log entry.</summary>
     public bool HasLog(SimNode node) => _logs[node.Place].Durable.Index > LogIndex.Zero;
 
-    /// <summary>Whether this node may lose what it promised, now.</summary>
+    /// <summary>Whether the cluster can currently tolerate this node losing its durable votes and entries.</summary>
     public bool MayForget(SimNode node, IReadOnlyList<SimNode> nodes)
     {
         var damaged = 0;

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Lets the planned faults strike, restarts what died, and heals.</summary>
+/// <summary>Injects the planned faults, restarts stopped nodes, and heals the cluster for the later phases.</summary>
 internal sealed class FaultDriver
 {
     private const long SuperviseEvery = 250_000;
@@ -42,19 +42,21 @@ internal sealed class FaultDriver
         _isBeyondTolerance = settings.IsBeyondTolerance;
     }
 
-    /// <summary>No fault strikes any more.</summary>
+    /// <summary>Whether fault injection has ended.</summary>
     public bool IsOver { get; private set; }
 
-    /// <summary>More was destroyed than the cluster can stand: it may stop, if it says why.</summary>
+    /// <summary>
+    /// Whether more data was destroyed than the cluster tolerates. It may then halt, if it reports the reason.
+    /// </summary>
     public bool HasLost => _losses.HasStruck;
 
-    /// <summary>Operators asked for other voters.</summary>
+    /// <summary>Whether an operator has requested a change of the voters.</summary>
     public bool HaveVotersChanged => _memberFaults.HasChanged;
 
-    /// <summary>Operators ask for nothing any more.</summary>
+    /// <summary>Whether operators have stopped requesting membership changes.</summary>
     public bool IsMembershipOver { get; set; }
 
-    /// <summary>An operator still waits for an answer.</summary>
+    /// <summary>Whether a membership request is still waiting for its response.</summary>
     public bool IsOperatorWaiting => _memberFaults.IsWaiting;
 
     /// <summary>The leader of the newest term.</summary>
@@ -74,7 +76,9 @@ internal sealed class FaultDriver
         _world.At(_world.Now + SuperviseEvery, Supervise);
     }
 
-    /// <summary>Runs an end of a fault, unless all is healed by then.</summary>
+    /// <summary>
+    /// Schedules a later step of a fault, such as its end. The step is skipped if fault injection is over by then.
+    /// </summary>
     public void After(long duration, Action end) => _world.At(_world.Now + duration, () =>
     {
         if (!IsOver)
@@ -83,19 +87,19 @@ internal sealed class FaultDriver
         }
     });
 
-    /// <summary>Whether the node may now lose what it promised.</summary>
+    /// <summary>Whether the cluster can currently tolerate this node losing durable data.</summary>
     public bool MayForget(SimNode node) =>
         _memberFaults.IsQuiet && _atlas.MayForget(node, _nodes) && !_meetings.NeedsToBegin(node);
 
     /// <summary>
-    /// Whether the process of this node may end now: a damaged disk shows what it lost only when it is read again.
+    /// Whether the node's process may be stopped now. A restart would turn latent disk damage into data loss.
     /// </summary>
     public bool MayEnd(SimNode node) => !node.IsPoisoned || MayForget(node);
 
     /// <summary>
-    /// Makes a random majority whole again. The others stay broken: down, cut off, or half heard, for good.
+    /// Heals a random majority. The other nodes may stay down, slow, or cut off in one or both directions.
     /// </summary>
-    /// <returns>The places of the majority.</returns>
+    /// <returns>The node numbers of the majority.</returns>
     public IReadOnlyList<int> HealQuorum(ChanceSource chance)
     {
         IsOver = true;
@@ -120,7 +124,7 @@ internal sealed class FaultDriver
         return quorum;
     }
 
-    /// <summary>All that can be repaired is.</summary>
+    /// <summary>Ends fault injection, and heals all links and nodes as far as possible.</summary>
     public void HealAll()
     {
         IsOver = true;
@@ -160,7 +164,8 @@ internal sealed class FaultDriver
     }
 
     /// <summary>
-    /// Who is about to become a voter is whole, or heard by nobody: half of a node would count for the majority.
+    /// Either heals or fully isolates a learner that awaits promotion. A partly working one could be promoted, and
+    /// would then count toward the quorum.
     /// </summary>
     private void HealOrCutOff(SimNode node, List<int> quorum, ChanceSource chance)
     {
@@ -228,7 +233,7 @@ internal sealed class FaultDriver
         }
     }
 
-    /// <summary>Starts what is down and is not meant to be, as a service manager would.</summary>
+    /// <summary>Periodically restarts nodes whose planned downtime is over, as a service manager would.</summary>
     private void Supervise()
     {
         if (IsOver)
@@ -259,7 +264,7 @@ internal sealed class FaultDriver
         var losesNewest = DiskFaults.IsTailLostUnseen(fault.Kind) || fault.Kind is FaultKind.StaleWrite;
         if (losesNewest && _memberFaults.HasChanged)
         {
-            return; // Which membership is lost with a tail, nobody could know.
+            return; // An undetectably lost tail might contain a membership change.
         }
 
         if (fault.Kind is >= FaultKind.BitRot and <= FaultKind.StaleWrite && !MayForget(_nodes[fault.Nodes[0] - 1]))
@@ -299,7 +304,7 @@ internal sealed class FaultDriver
     private bool IsOfThisRun(FaultKind kind) =>
         _isBeyondTolerance ? !LossPlan.Spares(kind) : !LossPlan.IsLoss(kind);
 
-    /// <summary>Where a node is gone that the plan names, a member takes its place.</summary>
+    /// <summary>Redirects a fault from nodes that are not in use to current members.</summary>
     private Fault Aim(Fault fault)
     {
         if (fault.Nodes.All(place => _nodes[place - 1].IsInUse))
@@ -313,7 +318,7 @@ internal sealed class FaultDriver
         return fault with { Nodes = [.. aimed.Distinct()] };
     }
 
-    /// <summary>A plan may have been shrunk to fewer nodes.</summary>
+    /// <summary>Whether all of the fault's nodes exist. The shrinker may have reduced the number of nodes.</summary>
     private bool HasNodes(Fault fault)
     {
         foreach (var place in fault.Nodes)

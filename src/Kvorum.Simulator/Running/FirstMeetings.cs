@@ -1,22 +1,25 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A new cluster starts with all its voters: one that has nothing of its log votes once it has met every other one, for
-/// all that it meets might have been wiped. So whom somebody still has to meet cannot stay broken for good.
+/// Tracks which initial voters have yet to connect to each other. A node with an empty log votes only after it has met
+/// all of them, because those it has met might have been wiped. A node that another still waits for must therefore not
+/// stay faulty.
 /// </summary>
 internal sealed class FirstMeetings(SimNetwork network, SimNode[] nodes, FaultAtlas atlas, int voters)
 {
-    /// <summary>Whom the node must meet before it votes.</summary>
+    /// <summary>The initial voters that the node must still connect to before it votes.</summary>
     public IEnumerable<int> AwaitedBy(SimNode node) =>
         node.Place > voters || node.JoinsAnew || atlas.HasLog(node)
             ? []
             : Enumerable.Range(1, voters).Where(voter => voter != node.Place && !network.HaveMet(node.Place, voter));
 
-    /// <summary>It votes only when a leader has sent it entries: somebody it never met does not come.</summary>
+    /// <summary>
+    /// Whether the node waits for a damaged or removed voter, so that it can vote only after a leader sends it entries.
+    /// </summary>
     public bool IsAwaitingInVain(SimNode node) =>
         AwaitedBy(node).Any(voter => nodes[voter - 1] is { IsDamaged: true } or { IsInUse: false });
 
-    /// <summary>Without this node the cluster could never begin.</summary>
+    /// <summary>Whether the cluster cannot bootstrap without this node.</summary>
     public bool NeedsToBegin(SimNode node) =>
         atlas.Committed.Index == Raft.LogIndex.Zero && nodes.Any(other => AwaitedBy(other).Contains(node.Place));
 }

@@ -1,12 +1,12 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The history as the judges know it: reads and changes of keys. What else an operation did is left out of it, but the
-/// operation stays, with its revision and its place in time.
+/// Prepares a history for the checkers, which understand only reads and writes of keys. Other steps are removed, but
+/// their operations keep their revisions and times.
 /// </summary>
 internal static class JudgedHistory
 {
-    /// <summary>The history with the ends of leases in it, which no client made.</summary>
+    /// <summary>Appends the deletes caused by expired or revoked leases to a history.</summary>
     public static IReadOnlyList<Operation> WithEnds(IReadOnlyList<Operation> history, IReadOnlyList<Operation> ends) =>
         [.. history, .. ends.Select((end, place) => end with { Number = history.Count + place })];
 

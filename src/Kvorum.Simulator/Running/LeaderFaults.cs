@@ -2,7 +2,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What befalls leaders, and snapshots by hand.</summary>
+/// <summary>Isolates leaders and triggers manual snapshots.</summary>
 internal sealed class LeaderFaults(SimWorld world, SimNode[] nodes, SimNetwork network, FaultDriver driver)
 {
     public void Strike(Fault fault)
@@ -42,8 +42,8 @@ internal sealed class LeaderFaults(SimWorld world, SimNode[] nodes, SimNetwork n
     }
 
     /// <summary>
-    /// The leader and some of its clients are cut off from everybody else. When it comes back, whoever leads the others
-    /// by then dies or is paused, perhaps right after a snapshot.
+    /// Isolates the leader from its peers for a while. Bits of the fault's amount decide whether clients reach only
+    /// that leader, whether the peers take snapshots just before it returns, and whether its successor then crashes.
     /// </summary>
     private void CutLeader(Fault fault)
     {

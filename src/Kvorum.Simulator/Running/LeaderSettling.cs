@@ -5,7 +5,9 @@ namespace Kvorum.Simulator;
 /// <summary>V6: in a healed cluster, leadership comes to rest on a voter of the highest priority.</summary>
 internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimRoster roster, long begunAt)
 {
-    /// <summary>One for each step up in priority, and for latency before and after.</summary>
+    /// <summary>
+    /// The elections allowed: one per step up in priority, plus transfers for lower latency before and after.
+    /// </summary>
     private const int ElectionsMax = 5;
 
     private readonly long _timeout = (long)settings.ElectionTicks * settings.TickMicroseconds;
@@ -13,7 +15,10 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     private long _electedAt;
     private int _elections;
 
-    /// <summary>A member that flapped waits up to 600 election timeouts, on a clock that may be slow.</summary>
+    /// <summary>
+    /// When leadership must have settled. A member that flapped waits up to 600 election timeouts, on a clock that may
+    /// be slow.
+    /// </summary>
     public long Deadline => begunAt + (2_000 * _timeout);
 
     private IEnumerable<SimNode> Voters =>
@@ -22,7 +27,7 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     private SimNode? Leader => Voters.Where(node => node.Process?.Raft?.Role is Raft.Role.Leader)
         .MaxBy(node => node.Process?.Raft?.Term.Value);
 
-    /// <summary>Whether the outcome is known.</summary>
+    /// <summary>Counts leader changes. Returns true once leadership has settled or there have been too many.</summary>
     public bool Follow(long now)
     {
         if (Leader?.Process?.Raft?.Term.Value is { } term && term != _term)

@@ -4,8 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// What the log says of leases and of the keys on them, and what clients were told: a lease ends with exactly the keys
-/// on it (K4), and not before its time to live has passed since the last acknowledged renewal (L1).
+/// Tracks leases and their keys from the log, and checks responses against them. Ending a lease deletes exactly its
+/// keys (K4), and a lease does not expire within one TTL of its last acknowledged renewal (L1).
 /// </summary>
 internal sealed class LeaseLedger(SimPlan plan, Marks marks)
 {
@@ -17,25 +17,25 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     private readonly List<Operation> _ends = [];
     private int _alive;
 
-    /// <summary>All leases are over.</summary>
+    /// <summary>Whether all leases have ended.</summary>
     public bool IsEmpty => _alive == 0;
 
     /// <summary>The longest time to live of all that were granted, in microseconds.</summary>
     public long LongestLife { get; private set; }
 
     /// <summary>
-    /// Ends of leases that took keys with them, as operations of nobody: deletes, at the moment when a node applied
-    /// them first. Nobody can have seen them before, and nobody who asks later can miss them.
+    /// The key deletions caused by ended leases, as operations of client 0. Each is timed at its first application on
+    /// any node: no client can see it earlier, and every later request must see it.
     /// </summary>
     public IReadOnlyList<Operation> Ends => _ends;
 
-    /// <summary>The fastest clock of the run, in parts per million of the world's.</summary>
+    /// <summary>The rate of the run's fastest clock, where 1,000,000 is the rate of virtual time.</summary>
     private long FastestClock { get; } = Second + Math.Max(
         Math.Abs(plan.Settings.ClockDriftPerMillion),
         plan.Faults.Where(fault => fault.Kind is FaultKind.ClockDrift).Select(fault => fault.Amount)
             .DefaultIfEmpty().Max());
 
-    /// <summary>A command took effect, and these are the changes it made.</summary>
+    /// <summary>Updates the leases from an applied command and its key changes. Returns a violation, or null.</summary>
     public (string Rule, string Text)? Applied(
         Command command, in CommandResult result, ReadOnlySpan<WrittenValue> written, long now)
     {
@@ -83,11 +83,11 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         return wrong;
     }
 
-    /// <summary>The lease that the put with a time to live at this revision granted; 0 for none.</summary>
+    /// <summary>The lease created by the put with a TTL at this revision; 0 for none.</summary>
     public long OwnLeaseAt(long revision) => _ownLeaseAt.GetValueOrDefault(revision);
 
-    /// <summary>A client was told that a lease was granted or renewed.</summary>
-    /// <param name="invoked">When it began to ask for that.</param>
+    /// <summary>Records and checks an acknowledged grant or renewal.</summary>
+    /// <param name="invoked">When the client invoked the operation.</param>
     public string? Acknowledged(long id, long invoked)
     {
         if (!_leases.TryGetValue(id, out var lease))
@@ -99,13 +99,13 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         return Early(lease);
     }
 
-    /// <summary>A client was told that there is no such lease.</summary>
+    /// <summary>Checks a "lease not found" response.</summary>
     public string? Denied(long id, long invoked) =>
         _leases.TryGetValue(id, out var lease) && lease.GrantedAt < invoked && lease.EndedAt == 0
             ? $"lease {id} is reported missing, but the log has not ended it"
             : null;
 
-    /// <summary>A client was told what there is of a lease.</summary>
+    /// <summary>Checks the TTL and keys that a lease query returned.</summary>
     public string? Told(LeaseView view, long invoked)
     {
         if (!_leases.TryGetValue(view.Id, out var lease) || (lease.EndedAt > 0 && lease.EndedAt < invoked))
@@ -113,7 +113,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             return $"lease {view.Id} is reported alive, but it ended before the request";
         }
 
-        // What changed meanwhile may have been seen or not.
+        // Compare the keys only if they have not changed since the request began.
         var keys = string.Join(' ', view.Keys.Select(key => System.Text.Encoding.UTF8.GetString(key)));
         return view.TtlSeconds != lease.Seconds
             || (lease.ChangedAt < invoked && lease.EndedAt == 0 && keys != string.Join(' ', lease.Keys))
@@ -130,7 +130,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             LongestLife = Math.Max(LongestLife, grant.TtlSeconds * Second);
         }
 
-        return null; // Else it is the answer to a copy.
+        return null; // A known id means a duplicate of the grant.
     }
 
     private (string, string)? BeginOwn(Put put, in WrittenValue written, long now)
@@ -151,7 +151,8 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     {
         if (!_leases.TryGetValue(id, out var lease) || lease.EndedAt > 0)
         {
-            // Else the answer to a copy; what was written by it would be seen as another's write.
+            // Usually a duplicate of the command that ended the lease. Any write by it would show up as another
+            // client's.
             return lease is { IsLeft: true } ? ("K4", $"{lease} outlived the key that it was made for.") : null;
         }
 
@@ -194,8 +195,9 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     }
 
     /// <summary>
-    /// A node forgets a jump of its monotonic clock, unless it has just been paused repeatedly: then the jump looks
-    /// like one more pause, and counts for at most twice the longest. See <see cref="Node.TickClock.Elapsed"/>.
+    /// Returns how much earlier clock jumps may make a lease expire. A node ignores a jump of its monotonic clock,
+    /// unless repeated pauses preceded it: it then counts as one more pause, of at most twice the longest. See
+    /// <see cref="Node.TickClock.Elapsed"/>.
     /// </summary>
     private long JumpsInStarvation(Lease lease)
     {
@@ -234,22 +236,22 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             }
         }
 
-        /// <summary>It was renewed after its grant.</summary>
+        /// <summary>Whether the lease was renewed after its grant.</summary>
         public bool IsKept { get; private set; }
 
-        /// <summary>When its last key came or went.</summary>
+        /// <summary>When a key was last attached or detached.</summary>
         public long ChangedAt { get; set; }
 
-        /// <summary>0 while it lives.</summary>
+        /// <summary>When the lease ended; 0 while it is alive.</summary>
         public long EndedAt { get; set; }
 
-        /// <summary>A put with a time to live granted it.</summary>
+        /// <summary>Whether a put with a TTL created the lease for its key.</summary>
         public bool IsOwn { get; set; }
 
-        /// <summary>It ended because its own key was overwritten or deleted.</summary>
+        /// <summary>Whether the lease ended because the key it was created for was overwritten or deleted.</summary>
         public bool IsLeft { get; set; }
 
-        /// <summary>Its time was over; else somebody revoked it.</summary>
+        /// <summary>Whether the lease ended by expiry.</summary>
         public bool IsExpired { get; set; }
 
         public SortedSet<string> Keys { get; } = new(StringComparer.Ordinal);

@@ -3,13 +3,13 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Draws a smallest set of whole nodes that can decide, whichever membership comes to be in force. Where one of them
-/// has nothing of the cluster's log yet, those that it must meet before it votes are whole, too.
+/// Picks just enough undamaged nodes to form a quorum in every membership that may take effect. For a node with an
+/// empty log, it adds the voters that the node must connect to before it votes.
 /// </summary>
 internal static class LiveQuorum
 {
     /// <param name="mayStillChange">
-    /// A change is asked for that nobody began: which nodes it will need is not known, so all are in the set.
+    /// Whether a requested membership change may still start. Its quorum is unknown, so all undamaged nodes are picked.
     /// </param>
     public static List<int> Draw(
         IReadOnlyList<SimNode> nodes, SimRoster roster, FirstMeetings meetings, bool mayStillChange,
@@ -38,7 +38,9 @@ internal static class LiveQuorum
         return quorum;
     }
 
-    /// <summary>What the leader may make of it by itself, at any moment: one learner after the other votes.</summary>
+    /// <summary>
+    /// Lists the memberships that the leader may create at any time by promoting learners automatically.
+    /// </summary>
     private static IEnumerable<Membership> Promoted(Membership membership)
     {
         var next = membership;
@@ -56,7 +58,7 @@ internal static class LiveQuorum
         }
     }
 
-    /// <summary>Whether a membership has no majority in the set yet and the node brings it nearer.</summary>
+    /// <summary>Whether the node belongs to a voter set that has no majority among the picked nodes yet.</summary>
     private static bool Lacks(Membership membership, List<int> quorum, int place) =>
         Lacks(membership.Voters, quorum, place) || Lacks(membership.OutgoingVoters, quorum, place);
 

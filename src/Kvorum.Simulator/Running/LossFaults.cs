@@ -1,17 +1,16 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Destroys more than the cluster can stand (reliability D16, and D13 on a majority): wiped directories, or bits that
-/// rot in every copy of the log.
+/// Destroys more data than the cluster tolerates, by wiping directories or flipping bits on many voters.
 /// </summary>
 internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<WorldObserver> observers)
 {
     private const int SegmentHeaderBytes = 64;
 
-    /// <summary>The loss has begun: from now on the cluster need not go on, but must not go wrong.</summary>
+    /// <summary>Whether the loss has begun. From then on the cluster may be unavailable, but must stay safe.</summary>
     public bool HasStruck { get; private set; }
 
-    /// <summary>All nodes of the fault at once, or one after the other, for as long as the fault lasts.</summary>
+    /// <summary>Damages the fault's nodes, either all at once or one by one over the fault's duration.</summary>
     public void Strike(Fault fault)
     {
         HasStruck = true;
@@ -19,7 +18,7 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         for (var i = 0; i < fault.Nodes.Count; i++)
         {
             var node = nodes[fault.Nodes[i] - 1];
-            node.IsDamaged = true; // Every later one, too: what it says from here on is its answer to the loss.
+            node.IsDamaged = true; // Also mark nodes that are hit later, as they already react to the loss.
             if (step == 0)
             {
                 Destroy(node, fault);
@@ -50,7 +49,7 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         node.Crash(CrashKeeps.Everything);
         foreach (var observer in observers)
         {
-            observer.Lost(node.Place, fault); // Now, not when the fault began: until now it went on acknowledging.
+            observer.Lost(node.Place, fault); // The node acknowledged writes until now.
         }
 
         world.Injected.Add("disk.damaged");
@@ -67,9 +66,8 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
     }
 
     /// <summary>
-    /// Flips bits of the log and of snapshots, but none of the newest write that a loss of power left whole: damaged
-    /// there, it looks like one that the end of the power tore, and with every copy gone nobody could know that it was
-    /// ever whole (docs/formats.md).
+    /// Flips bits in log and snapshot files. It spares the newest complete log write, because damage there looks like a
+    /// torn write and is undetectable if every copy has it (docs/formats.md).
     /// </summary>
     private void Rot(SimDisk disk, long flips, ChanceSource chance)
     {

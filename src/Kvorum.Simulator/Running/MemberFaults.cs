@@ -3,8 +3,7 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Members that come, go and take the place of others, and hand-overs, woven into all other faults (reliability M1 to
-/// M8).
+/// Adds, removes, replaces and moves members, and transfers leadership, concurrently with other faults.
 /// </summary>
 internal sealed class MemberFaults(
     SimWorld world, SimNode[] nodes, SimNetwork network, SimRoster roster, FaultDriver driver, Marks marks)
@@ -15,19 +14,19 @@ internal sealed class MemberFaults(
     private readonly HashSet<int> _leaving = [];
     private int _updates;
 
-    /// <summary>Voters were asked to change at least once.</summary>
+    /// <summary>Whether an operator has requested a change of the voters.</summary>
     public bool HasChanged { get; private set; }
 
-    /// <summary>Something asked was not answered yet.</summary>
+    /// <summary>Whether a membership request is still waiting for its response.</summary>
     public bool IsWaiting => _operators.Waiting > 0;
 
-    /// <summary>What an operator asked for may still be begun.</summary>
+    /// <summary>Whether a requested membership change may still start.</summary>
     public bool MayStillChange => !_operators.AreQuiet;
 
-    /// <summary>No change is under way or may still come about.</summary>
+    /// <summary>Whether no membership change is in progress or can still take effect.</summary>
     public bool IsQuiet => _operators.AreQuiet && roster.IsSettled;
 
-    /// <summary>Adds those learners that the cluster has from the beginning.</summary>
+    /// <summary>Adds the run's initial learners.</summary>
     public void AddLearners(int voters, int learners)
     {
         for (var place = voters + 1; place <= voters + learners; place++)
@@ -51,7 +50,7 @@ internal sealed class MemberFaults(
             case FaultKind.MoveMember: Move(asked.Node, fault); return;
         }
 
-        // A tail that is lost unseen may have had a membership in it: then no code can know who may vote.
+        // An undetectably lost log tail might contain the change, and no node could then know who may vote.
         if (nodes.Any(node => node.IsTailInDoubt))
         {
             Skip();
@@ -68,13 +67,17 @@ internal sealed class MemberFaults(
         }
     }
 
-    /// <summary>Hands leadership over, if the node has it, and calls when that is done or was in vain.</summary>
+    /// <summary>Asks a node to transfer its leadership, and calls back when the request succeeds or fails.</summary>
     public void HandOver(SimProcess process, Action then) => _operators.Transfer(process, null, "handover", then);
 
-    /// <summary>Nothing is asked any more: each machine is where the cluster looks for it.</summary>
+    /// <summary>
+    /// Makes each node reachable at the address that the cluster uses for it, once no more moves are requested.
+    /// </summary>
     public void SettleAddresses() => _moves.Settle();
 
-    /// <summary>Removed machines run on for a while, are perhaps started again, and are stopped.</summary>
+    /// <summary>
+    /// Advances address changes, and schedules each removed node's shutdown, sometimes with a restart before it.
+    /// </summary>
     public void Tend()
     {
         if (!driver.IsOver && !driver.IsMembershipOver)
@@ -103,7 +106,7 @@ internal sealed class MemberFaults(
     private MemberAddress AddressOf(SimNode node) =>
         new((ulong)node.Place, $"n{node.Place}", _moves.AddressOf(node), []);
 
-    /// <summary>Somebody starts a machine that is no member any more, with all that it knew.</summary>
+    /// <summary>Restarts a removed node with its old data directory.</summary>
     private void StartAgain(SimNode node)
     {
         node.Crash(null);
@@ -143,7 +146,7 @@ internal sealed class MemberFaults(
     {
         if (fault.Amount % 7 == 0 && nodes.FirstOrDefault(roster.WasRemoved) is { } gone)
         {
-            // An id is used once: this must be refused.
+            // Ids cannot be reused, so this request must be refused.
             var again = new MemberChange(MemberChangeKind.Add, (ulong)gone.Place, AddressOf(gone));
             _operators.Change(asked, again, "used.again", answer =>
                 marks.ReachIf(answer is AdminAnswer.Refused, "members.used.id.refused"));
@@ -183,7 +186,9 @@ internal sealed class MemberFaults(
         }
     }
 
-    /// <summary>A second operator asks elsewhere: the same one is to go, or another one.</summary>
+    /// <summary>
+    /// Sends a concurrent removal request through another node, for the same member or a different one.
+    /// </summary>
     private void Rival(SimNode busy, SimNode target, long number)
     {
         var others = nodes.Where(node => node != busy && node.Process is { IsOpen: true } && roster.IsMember(node));
@@ -231,7 +236,7 @@ internal sealed class MemberFaults(
     {
         if (roster.IsMember(member))
         {
-            // Of two that cannot answer each other, none could tell the cluster.
+            // With two voters, moving first would leave no quorum to commit the new address.
             _moves.Plan(member, isMovedFirst: fault.Amount % 2 == 0 && roster.Committed.Voters.Length > 2);
         }
     }
@@ -244,18 +249,20 @@ internal sealed class MemberFaults(
 
     private void Skip() => world.Injected.Add("member.change.skipped");
 
-    /// <summary>Who still believes to lead, if there is one.</summary>
+    /// <summary>Finds a deposed leader that still considers itself leader; null if there is none.</summary>
     private SimProcess? Deposed() => nodes.Select(node => node.Process)
         .FirstOrDefault(process => process is { IsOpen: true } && _operators.IsDeposed(process));
 
-    /// <summary>Two members cannot speak with each other.</summary>
+    /// <summary>Whether any link between two members is blocked.</summary>
     private bool AnyCut()
     {
         var members = nodes.Where(roster.IsMember).ToArray();
         return members.Any(from => members.Any(to => from != to && network.IsBlocked(from.Place, to.Place)));
     }
 
-    /// <summary>A machine that was refused waits for its next chance; its directory never was a member's.</summary>
+    /// <summary>
+    /// Keeps a node whose addition was refused for a later attempt. Its directory has never belonged to a member.
+    /// </summary>
     private void Spare(SimNode node, AdminAnswer answer)
     {
         if (answer is AdminAnswer.Refused && !roster.IsMember(node) && !roster.WasRemoved(node))
@@ -288,7 +295,7 @@ internal sealed class MemberFaults(
         node.Start();
     }
 
-    /// <summary>Whom to remove: often the leader, sometimes a learner.</summary>
+    /// <summary>Picks the member to remove: often the leader, sometimes a learner.</summary>
     private SimNode Target(Fault fault) =>
         fault.Amount % 3 == 0 && driver.Leader() is { } leader && roster.IsVoter(leader)
             ? leader
@@ -301,8 +308,8 @@ internal sealed class MemberFaults(
     }
 
     /// <summary>
-    /// Whether those that stay have a majority that nothing was destroyed of; not while another change, whose outcome
-    /// nobody knows, may still take somebody away.
+    /// Whether an undamaged majority remains after removing the node. If a remaining voter is damaged, no other
+    /// membership change may be pending, because it could remove another node.
     /// </summary>
     private bool MayLose(SimNode target)
     {

@@ -4,8 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Machines that get another address for their peers. Some are moved when the cluster knows where to, some before: then
-/// they are heard, and hear nothing until somebody else has told the cluster.
+/// Changes nodes' peer addresses, either after the cluster has committed the new address or before. A node that moves
+/// first can send, but receives nothing until its address is updated through another member.
 /// </summary>
 internal sealed class MovingMachines(SimNode[] nodes, SimRoster roster, FaultDriver driver, Marks marks)
 {
@@ -15,7 +15,7 @@ internal sealed class MovingMachines(SimNode[] nodes, SimRoster roster, FaultDri
     private int _moves;
     private int _asks;
 
-    /// <summary>Where the node is, or is to be, for an operator who notes it in the settings of another one.</summary>
+    /// <summary>Returns the node's planned or current address, and records that an operator has used it.</summary>
     public string AddressOf(SimNode node)
     {
         var address = _planned.GetValueOrDefault(node.Place, node.Address);
@@ -32,7 +32,9 @@ internal sealed class MovingMachines(SimNode[] nodes, SimRoster roster, FaultDri
         }
     }
 
-    /// <summary>Asks until the cluster knows where each machine is, whatever others asked for meanwhile.</summary>
+    /// <summary>
+    /// Repeats address updates until the cluster has committed each planned address, and then moves the node.
+    /// </summary>
     public void Tend(Operators operators)
     {
         foreach (var place in _planned.Keys)
@@ -55,8 +57,8 @@ internal sealed class MovingMachines(SimNode[] nodes, SimRoster roster, FaultDri
     }
 
     /// <summary>
-    /// Whatever came of the moves: from now on each machine is where the cluster looks for it, or, while the cluster
-    /// does not know, where somebody's settings say.
+    /// Makes each node reachable at the address in the membership, regardless of how its move ended. If the membership
+    /// has none, the node is reachable at any address that an operator has used for it.
     /// </summary>
     public void Settle()
     {
@@ -87,7 +89,7 @@ internal sealed class MovingMachines(SimNode[] nodes, SimRoster roster, FaultDri
         operators.Change(asked, update, "move", _ => _asked.Remove(node.Place));
     }
 
-    /// <summary>It is unplugged here and plugged in there.</summary>
+    /// <summary>Restarts the node at its planned address. Returns false if it may not be stopped now.</summary>
     private bool Move(SimNode node)
     {
         if (!driver.MayEnd(node))

@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Bugs of other systems, re-enacted as scenarios that everybody can read and replay. The shipped code passes each;
-/// in a build made with -p:Mutants=true the seeded bug it names does not.
+/// The built-in scenarios, which reproduce bugs of other systems. Production code passes each one. In a build with
+/// -p:Mutants=true, the seeded bug that a scenario names makes it fail.
 /// </summary>
 public static class Museum
 {
@@ -17,8 +17,8 @@ public static class Museum
             .Order(StringComparer.Ordinal),
     ];
 
-    /// <summary>Reads one.</summary>
-    /// <exception cref="ArgumentException">There is none of that name.</exception>
+    /// <summary>Loads a built-in scenario by name.</summary>
+    /// <exception cref="ArgumentException">No scenario has that name.</exception>
     public static Scenario Load(string name)
     {
         using var stream = typeof(Museum).Assembly.GetManifestResourceStream(Prefix + name)

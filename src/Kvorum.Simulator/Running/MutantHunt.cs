@@ -1,28 +1,24 @@
 namespace Kvorum.Simulator;
 
-/// <summary>How a seeded bug fared.</summary>
-/// <param name="Mutant">Its number; 0 for the shipped code.</param>
+/// <summary>The result of searching for a seed that exposes a seeded bug.</summary>
+/// <param name="Mutant">The bug's number; 0 for production code.</param>
 /// <param name="Seeds">
-/// How many runs were made until one showed it, that one included; all of them when none did.
+/// The number of seeds up to and including the first failing one, or of all seeds run if none failed.
 /// </param>
-/// <param name="Seed">
-/// The first seed that showed it; null for a survivor, and for what the checkers' own test caught before any seed.
-/// </param>
-/// <param name="Violation">What caught it.</param>
+/// <param name="Seed">The first failing seed; null if none failed or the checkers' self-test found the bug.</param>
+/// <param name="Violation">The violation that exposed the bug.</param>
 public sealed record MutantVerdict(int Mutant, int Seeds, ulong? Seed, Violation? Violation);
 
 /// <summary>
-/// Looks for a seed that shows a bug: same plans, same rules, same judges as for the shipped code. Which bug is
-/// switched on is the process's affair, so one process hunts one mutant at a time.
+/// Searches for a seed that exposes a seeded bug, using the same plans and checks as for production code. The active
+/// bug is a process-wide setting, so a process tests one at a time.
 /// </summary>
 public static class MutantHunt
 {
-    /// <summary>
-    /// Runs seeds in order from <paramref name="first"/> until one is violated or the budget is spent.
-    /// </summary>
-    /// <param name="mutant">The number switched on; only noted.</param>
+    /// <summary>Runs seeds in order from <paramref name="first"/> until one fails or the budget is spent.</summary>
+    /// <param name="mutant">The number of the bug that the caller has activated. It is only recorded.</param>
     /// <param name="threads">How many seeds run at a time; the verdict does not depend on it.</param>
-    /// <param name="cancel">Ends the hunt with what there is.</param>
+    /// <param name="cancel">Stops the search, which then returns its result so far.</param>
     public static MutantVerdict Hunt(int mutant, ulong first, int budget, int threads, CancellationToken cancel)
     {
         if (CheckerSelfTest.Run() is { } blind)

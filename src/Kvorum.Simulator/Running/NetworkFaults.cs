@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Partitions of every shape, and bad links (reliability N5 to N12, N15).</summary>
+/// <summary>Injects network partitions, and slow, flapping or corrupting links.</summary>
 internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
 {
     public void Strike(Fault fault, FaultDriver driver)
@@ -67,7 +67,7 @@ internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
         }
     }
 
-    /// <summary>The directed links that the fault takes away.</summary>
+    /// <summary>The directed links that the fault blocks.</summary>
     private List<(int From, int To)> Links(Fault fault)
     {
         var links = new List<(int From, int To)>();
@@ -98,7 +98,7 @@ internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
                 // The first node stays connected with both sides.
                 return from != fault.Nodes[0] && to != fault.Nodes[0] && isFromIn != isToIn;
             case FaultKind.MajoritiesRing:
-                // Each node sees its neighbours on a ring, just enough for a majority with itself.
+                // Each node reaches just enough neighbours on a ring to form a majority with them.
                 var apart = Math.Abs(from - to);
                 return Math.Min(apart, count - apart) > (count / 2 + 1) / 2;
             default:

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What an operator hears of a request.</summary>
+/// <summary>The outcome of an administrative request, as the operator sees it.</summary>
 internal enum AdminAnswer
 {
     Done,
@@ -12,30 +12,30 @@ internal enum AdminAnswer
 }
 
 /// <summary>
-/// People who ask nodes for changes, each waiting for one answer. A refusal is an answer like another; an unknown
-/// outcome may still come about.
+/// Simulates operators who request membership changes and leadership transfers. A refusal is a normal outcome, and a
+/// request with an unknown outcome may still take effect.
 /// </summary>
 internal sealed class Operators(SimWorld world, SimNode[] nodes, Marks marks)
 {
-    /// <summary>How long a person thinks before asking again.</summary>
+    /// <summary>The delay before an operator retries, in microseconds.</summary>
     public const long AskAgain = 500_000;
 
     private const long LookEvery = 50_000;
 
-    /// <summary>What was asked and not answered may still come about for so long.</summary>
+    /// <summary>How long a request with an unknown outcome may still take effect, in microseconds.</summary>
     private const long DoubtFor = 12_000_000;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
     private long _doubtUntil;
 
-    /// <summary>Changes of members that were asked for and not answered yet.</summary>
+    /// <summary>The number of membership requests that are waiting for a response.</summary>
     public int Waiting { get; private set; }
 
-    /// <summary>Nothing is asked, and nothing may still come about that was.</summary>
+    /// <summary>Whether no membership request is pending or can still take effect.</summary>
     public bool AreQuiet => Waiting == 0 && world.Now >= _doubtUntil;
 
-    /// <summary>Asks a node for another membership and calls a moment after the answer.</summary>
+    /// <summary>Requests a membership change from a node, and calls back shortly after the response.</summary>
     public void Change(SimNode asked, MemberChange change, string name, Action<AdminAnswer> then)
     {
         if (asked.Process is not { IsOpen: true } process)
@@ -61,11 +61,11 @@ internal sealed class Operators(SimWorld world, SimNode[] nodes, Marks marks)
             });
     }
 
-    /// <summary>Asks for another leader.</summary>
+    /// <summary>Requests a leadership transfer.</summary>
     public void Transfer(SimProcess asked, ulong? to, string name, Action then) => Ask(
         asked, () => asked.Kvorum.TransferLeadershipAsync(to, Patience, CancellationToken.None), name, _ => then());
 
-    /// <summary>It leads, as it believes, and somebody leads a later term.</summary>
+    /// <summary>Whether the process considers itself leader although another node leads a later term.</summary>
     public bool IsDeposed(SimProcess process) =>
         process.Raft is { Role: Role.Leader, Term: var term }
         && nodes.Any(node => node.Process?.Raft is { Role: Role.Leader } other && other.Term > term);
@@ -86,7 +86,7 @@ internal sealed class Operators(SimWorld world, SimNode[] nodes, Marks marks)
         process.AfterWork();
     }
 
-    /// <summary>Nobody awaits in a world of one thread: looks from time to time.</summary>
+    /// <summary>Polls a task until it completes, because the single-threaded simulation cannot await it.</summary>
     private void Look(SimProcess process, Task task, string name, Action<AdminAnswer> then)
     {
         if (!task.IsCompleted && process.IsAlive)

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Ends, pauses and restarts of processes, and clocks.</summary>
+/// <summary>Injects process crashes, pauses and restarts, and clock faults.</summary>
 internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNode[] nodes, FaultDriver driver)
 {
     private const int WallJumpSeconds = 100_000;
@@ -92,7 +92,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             fault.Amount < 100 ? "wal" : "snap", (int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
     }
 
-    /// <summary>A fault's own draws: without it, no other draw moves.</summary>
+    /// <summary>Creates a random sequence for one fault, so that removing the fault changes no other draw.</summary>
     private ChanceSource ChanceOf(Fault fault) => new(world.Chance, ChanceStream.Fault, (ulong)fault.Number);
 
     private void Pause(SimNode node, Fault fault)
@@ -101,7 +101,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         node.PausedUntil = Math.Max(node.PausedUntil, world.Now + fault.Duration);
         if (fault.Amount % 2 == 0)
         {
-            // The machine was frozen: its clock, too. The event comes before what waits for the end of the pause.
+            // Freeze the node's clock too. This event runs before the events that wait for the pause to end.
             driver.After(fault.Duration, () => node.Clock.StoodStillSince(began));
         }
     }
@@ -133,7 +133,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             if (node.IsPoisoned)
             {
-                return; // What its disk lost would show while everybody forgets.
+                return; // Latent disk damage would surface just as all nodes lose their volatile state.
             }
         }
 

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>K6: a restarted node serves no state that is older than one it had, and serves again in the end.</summary>
+/// <summary>K6: a restarted node never serves an older state than it had before, and eventually serves again.</summary>
 internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserver
 {
     private readonly LogIndex[] _applied = new LogIndex[SimSettings.PlacesMax + 1];
@@ -12,8 +12,8 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
     public SimNode[] Nodes { get; set; } = [];
 
     /// <summary>
-    /// A node without entries is blank, which the server treats like an outdated one. An older copy of a directory, or
-    /// a log whose end was lost without a trace, cannot know what the node showed later.
+    /// Records the index that a restarted node must reach before it serves. Two cases are exempt: a blank node, which
+    /// the server treats as outdated, and an undetectable loss (a restored directory or a lost log tail).
     /// </summary>
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
@@ -27,7 +27,7 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
         marks.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
     }
 
-    /// <summary>The disks of a majority were wiped or damaged.</summary>
+    /// <summary>Exempts a node whose disk is wiped or corrupted by a fault beyond the cluster's tolerance.</summary>
     public override void Lost(int node, Fault fault) => _applied[node] = _mustReach[node] = LogIndex.Zero;
 
     public override void Applied(

@@ -3,30 +3,30 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// After a loss beyond tolerance: do the nodes go on with a majority that remembers, or do they stop and say why? There
-/// is nothing in between.
+/// Checks the cluster after a loss beyond its tolerance. It must either continue with an intact majority, or halt and
+/// report the reason.
 /// </summary>
 internal static class SafeHalt
 {
     /// <summary>What a node does after the loss.</summary>
     private enum Stand
     {
-        /// <summary>It runs and has its vote: it believes that it forgot nothing.</summary>
+        /// <summary>The node runs and may vote, because it has detected no loss.</summary>
         Remembers = 0,
 
-        /// <summary>It runs without a vote, and says what it lost or whom it waits for.</summary>
+        /// <summary>The node runs without voting, and reports what it lost or which peer it waits for.</summary>
         Waits = 1,
 
-        /// <summary>It does not start, and says which file is wrong.</summary>
+        /// <summary>The node refuses to start, and names the damaged file.</summary>
         Refuses = 2,
 
-        /// <summary>Neither: nobody could know what is the matter.</summary>
+        /// <summary>The node is down or not voting, and reports no reason.</summary>
         Silent = 3,
     }
 
     /// <summary>
-    /// A majority still has its votes, by the membership in the newest of their logs, in a joint one of both sets: then
-    /// it must answer, and no rule is lifted. A loss in the midst of a change may leave a majority of one set only.
+    /// Whether a majority can still vote, according to the membership in the newest of their logs. The cluster must
+    /// then keep serving, with all invariants in force. A joint membership needs a majority of both voter sets.
     /// </summary>
     public static bool GoesOn(IReadOnlyList<SimNode> nodes)
     {
@@ -37,7 +37,9 @@ internal static class SafeHalt
             && (!membership.IsJoint || IsMajority(whole, membership.OutgoingVoters));
     }
 
-    /// <returns>Null when every node without a vote says why and nobody leads; else what is wrong.</returns>
+    /// <returns>
+    /// Null if there is no leader and every non-voting node reports a reason; otherwise the violation.
+    /// </returns>
     public static string? Check(IReadOnlyList<SimNode> nodes)
     {
         foreach (var node in nodes.Where(node => node.IsInUse))
@@ -57,7 +59,7 @@ internal static class SafeHalt
         return null;
     }
 
-    /// <summary>What each node says, in one line.</summary>
+    /// <summary>Summarizes each node's condition and reported reason in one line.</summary>
     public static string Tell(IReadOnlyList<SimNode> nodes) => string.Join(
         "; ", nodes.Where(node => node.IsInUse).Select(node =>
             $"{node.Place} {StandOf(node).ToString().ToLowerInvariant()}"

@@ -1,14 +1,14 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What is swept.</summary>
-/// <param name="First">The first seed; the others follow by one.</param>
+/// <summary>The options for running a range of seeds.</summary>
+/// <param name="First">The first of the consecutive seeds.</param>
 /// <param name="Count">How many seeds at most; 1 or more.</param>
-/// <param name="Workers">Threads; each runs one seed at a time. 1 to 64.</param>
-/// <param name="RunsPerSeed">2: every seed runs twice and must give the same trace hash.</param>
-/// <param name="FailuresMax">The sweep ends after so many failing seeds.</param>
+/// <param name="Workers">The number of threads, from 1 to 64. Each runs one seed at a time.</param>
+/// <param name="RunsPerSeed">How often each seed runs. All runs of a seed must give the same trace hash.</param>
+/// <param name="FailuresMax">The number of failing seeds after which the sweep stops.</param>
 public sealed record SweepOptions(ulong First, long Count, int Workers, int RunsPerSeed = 1, int FailuresMax = 1);
 
-/// <summary>Runs many seeds on several threads and adds up what came of them.</summary>
+/// <summary>Runs many seeds on several threads and aggregates the results.</summary>
 /// <remarks>A seed's result does not depend on the others, nor on the number of threads.</remarks>
 public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, Func<SimPlan, SimResult> run)
 {
@@ -27,7 +27,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
     private ulong _hash;
     private Exception? _broken;
 
-    /// <summary>The totals so far. Any thread.</summary>
+    /// <summary>The totals so far. Thread-safe.</summary>
     public SweepTotals Totals
     {
         get
@@ -41,14 +41,16 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
         }
     }
 
-    /// <summary>Told of each seed when it is done, one call at a time; any worker's thread.</summary>
+    /// <summary>Called on a worker thread after each seed. Calls never overlap.</summary>
     public Action<ulong, SimResult>? OnSeed { get; init; }
 
-    /// <summary>Ends the sweep when the seeds under way are done. Any thread.</summary>
+    /// <summary>Stops the sweep once the running seeds have finished. Thread-safe.</summary>
     public void Stop() => _isOver = true;
 
-    /// <summary>Runs to the end, to the last allowed failure or to <see cref="Stop"/>.</summary>
-    /// <exception cref="InvalidOperationException">A run itself broke: no verdict, a bug of the simulator.</exception>
+    /// <summary>Runs until all seeds are done, the failure limit is reached or <see cref="Stop"/> is called.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// A run threw an exception, which indicates a simulator bug.
+    /// </exception>
     public SweepTotals Run()
     {
         var threads = new Thread[Math.Max(0, options.Workers - 1)];
@@ -82,7 +84,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             {
                 Add(seed, RunSeed(seed));
             }
-#pragma warning disable CA1031 // A thread must not end the process; Run tells with the seed.
+#pragma warning disable CA1031 // An unhandled exception would end the process; Run rethrows it with the seed.
             catch (Exception e)
 #pragma warning restore CA1031
             {
@@ -119,7 +121,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             _events += result.Events;
             _safeHalts += result.IsSafeHalt ? 1 : 0;
 
-            // A sum does not depend on the order in which the threads come here.
+            // Sum the hashes, so that the order in which seeds finish does not matter.
             _hash = unchecked(_hash + new KeyedChance(seed).Bits(ChanceStream.Phase, result.TraceHash, 0));
             Count(_injected, result.Injected);
             Count(_marks, result.Marks);
@@ -145,13 +147,13 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
         new(counts, StringComparer.Ordinal);
 }
 
-/// <summary>What a sweep has come to.</summary>
+/// <summary>The aggregated results of a sweep.</summary>
 /// <param name="SimulatedSeconds">Virtual time of all runs together.</param>
-/// <param name="Events">Of each seed's first run.</param>
+/// <param name="Events">The number of events, counting each seed once.</param>
 /// <param name="SafeHalts">
-/// Seeds that destroyed more than a cluster can survive, and in which it stopped as it must.
+/// The number of seeds in which the cluster correctly halted after losing more data than it tolerates.
 /// </param>
-/// <param name="Hash">Over the trace hashes of all seeds, whatever their order.</param>
+/// <param name="Hash">An order-independent hash of all seeds' trace hashes.</param>
 public sealed record SweepTotals(
     long Seeds,
     long Runs,

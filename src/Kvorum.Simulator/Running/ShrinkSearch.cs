@@ -1,15 +1,15 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Tries plans in the place of the smallest one known, several at a time.</summary>
+/// <summary>Runs candidate plans in parallel, and keeps the smallest known plan that still fails.</summary>
 /// <remarks>
-/// What is taken depends on the order of the candidates only, not on which thread is done first; a limit of time is
-/// the one thing that may make two searches differ.
+/// The choice depends on the order of the candidates, not on which thread finishes first. Only a time limit can make
+/// two searches differ.
 /// </remarks>
 /// <param name="run">Runs a plan up to a moment of virtual time.</param>
-/// <param name="isOver">Asked before each round of runs; true ends the search.</param>
-/// <param name="runsMax">The most runs.</param>
+/// <param name="isOver">Checked before each round of runs; true ends the search.</param>
+/// <param name="runsMax">The maximum number of runs.</param>
 /// <param name="workers">How many runs at a time.</param>
-/// <param name="failure">What a candidate must show again: the same broken rule.</param>
+/// <param name="failure">The original failure. A candidate must violate the same invariant.</param>
 internal sealed class ShrinkSearch(
     Func<SimPlan, long, SimResult> run, Func<bool> isOver, int runsMax, int workers, SimResult failure)
 {
@@ -26,7 +26,8 @@ internal sealed class ShrinkSearch(
     public bool MayRun => Runs < runsMax && !isOver();
 
     /// <summary>
-    /// A candidate that has not failed by then is given up: little of what a run costs comes before the failure.
+    /// The virtual time at which a candidate that has not failed is abandoned. This saves most of a run's cost, which
+    /// comes after the point of failure.
     /// </summary>
     private long Patience
     {
@@ -38,11 +39,11 @@ internal sealed class ShrinkSearch(
         }
     }
 
-    /// <summary>Takes a candidate that fails the same way.</summary>
+    /// <summary>Adopts the candidate if it violates the same invariant.</summary>
     public bool Try(SimPlan candidate) => First([candidate]) == 0;
 
-    /// <summary>Takes the first of the candidates that fails the same way.</summary>
-    /// <returns>Its place; −1 when none did.</returns>
+    /// <summary>Adopts the first candidate that violates the same invariant.</summary>
+    /// <returns>The candidate's index; −1 if there is none.</returns>
     public int First(IReadOnlyList<SimPlan> candidates)
     {
         for (var from = 0; from < candidates.Count && MayRun; from += workers)

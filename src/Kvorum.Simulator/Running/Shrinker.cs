@@ -1,20 +1,22 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Makes a failing plan small: fewest faults, operations and peculiarities that still break the same rule.
+/// Reduces a failing plan to few faults, operations and non-default settings that still violate the same invariant.
 /// </summary>
 /// <remarks>
-/// Draws are keyed, not ordered, so taking something out leaves the rest nearly as it was. What is left need not show
-/// the same way to the failure, only the same rule broken.
+/// Random draws are keyed by entity, so removing one item leaves the rest of a run nearly unchanged. The reduced plan
+/// may reach the violation in a different way.
 /// </remarks>
 /// <param name="run">Runs a plan up to a moment of virtual time, on any thread.</param>
-/// <param name="isOver">Asked before each run; true ends the search with the smallest plan so far.</param>
-/// <param name="runsMax">The most runs.</param>
+/// <param name="isOver">Checked between runs; true ends the search with the smallest plan so far.</param>
+/// <param name="runsMax">The maximum number of runs.</param>
 /// <param name="workers">How many runs at a time.</param>
 public sealed class Shrinker(
     Func<SimPlan, long, SimResult> run, Func<bool> isOver, int runsMax = 20_000, int workers = 1)
 {
-    /// <summary>A person reads so many faults and operations with ease; beyond, the search takes pains.</summary>
+    /// <summary>
+    /// The target size for a readable plan. Above it, the shrinker also tries its more expensive strategies.
+    /// </summary>
     public const int FaultsGoal = 10;
 
     /// <inheritdoc cref="FaultsGoal"/>
@@ -23,16 +25,20 @@ public sealed class Shrinker(
     /// <summary>No phase is made shorter than this, in microseconds.</summary>
     private const long PhaseMin = 1_000_000;
 
-    /// <summary>Seeds that a large cut is tried with: a failure that hangs on chance may need other chance.</summary>
+    /// <summary>
+    /// The number of seeds tried for a large removal, because a timing-dependent failure may then need another seed.
+    /// </summary>
     private const int SeedsPerCut = 4;
 
-    /// <summary>Single pieces are come to from so many; larger ones were tried before.</summary>
+    /// <summary>The number of chunks that delta debugging starts with. Larger chunks have been tried already.</summary>
     private const int FirstChunks = 8;
 
-    /// <summary>The search ends after so many rounds that made nothing smaller.</summary>
+    /// <summary>The random-subset search ends after this many rounds without progress.</summary>
     private const int IdleRoundsMax = 40;
 
-    /// <summary>The same before single pieces are tried, which takes long while there are many.</summary>
+    /// <summary>
+    /// The limit on random-subset rounds without progress before delta debugging, which is slow on large plans.
+    /// </summary>
     private const int RoughRoundsMax = 6;
 
     private static readonly string[] NoiseNames =
@@ -41,7 +47,7 @@ public sealed class Shrinker(
         "apply-delay-mean-us", "clock-drift-ppm",
     ];
 
-    /// <summary>With these a log grows to its next segment and its next snapshot by few operations.</summary>
+    /// <summary>Settings with which a few operations fill a log segment and trigger a snapshot.</summary>
     private static readonly (string Name, long Value)[] Tight =
     [
         ("snapshot-log-bytes", 1), ("trailing-entries", 0), ("wal-segment-bytes", 4096), ("snapshot-chunk-bytes", 64),
@@ -62,8 +68,8 @@ public sealed class Shrinker(
 
     private bool IsReadable => Plan.Faults.Count <= FaultsGoal && Plan.Operations.Count <= OperationsGoal;
 
-    /// <param name="failure">The result of a run that broke a rule.</param>
-    /// <returns>The smallest failing result found; <paramref name="failure"/> itself when nothing could go.</returns>
+    /// <param name="failure">The result of a run that violated an invariant.</param>
+    /// <returns>The smallest failing result found; <paramref name="failure"/> if nothing could be removed.</returns>
     public SimResult Shrink(SimResult failure)
     {
         ArgumentNullException.ThrowIfNull(failure);
@@ -114,7 +120,7 @@ public sealed class Shrinker(
     private static SimPlan WithDefault(SimPlan plan, string name) =>
         plan with { Settings = SettingsTable.Reset(plan.Settings, SettingsTable.Find(name)!) };
 
-    /// <summary>What was planned for after the failure had no part in it.</summary>
+    /// <summary>Removes the faults and operations that are planned for after the violation.</summary>
     private void CutTheEnd()
     {
         var end = _search.Best.Violation!.At;
@@ -126,7 +132,9 @@ public sealed class Shrinker(
         _search.Try(cut);
     }
 
-    /// <summary>A calm world runs faster, and repeats itself more easily.</summary>
+    /// <summary>
+    /// Disables background noise such as message loss, which makes runs faster and failures easier to reproduce.
+    /// </summary>
     private void RemoveNoise()
     {
         if (!_search.Try(NoiseNames.Aggregate(Plan, WithDefault)))
@@ -138,7 +146,9 @@ public sealed class Shrinker(
         }
     }
 
-    /// <summary>Everything, halves, quarters and eighths of both lists, with other chance where it takes it.</summary>
+    /// <summary>
+    /// Tries to remove all operations or faults, then halves, quarters and eighths, with other seeds if necessary.
+    /// </summary>
     private void CutRoughly()
     {
         for (var parts = 1; parts <= 8 && _search.MayRun; parts *= 2)
@@ -156,7 +166,9 @@ public sealed class Shrinker(
         CutWithOtherChance(RoughRoundsMax);
     }
 
-    /// <summary>Where clients must go on all the time, fewer requests may do: every 64th, 32nd, … second.</summary>
+    /// <summary>
+    /// Tries to keep only every 64th, 32nd, … 2nd operation, for failures that need continuous but light load.
+    /// </summary>
     private void Thin()
     {
         for (var every = 64; every >= 2 && Plan.Operations.Count > OperationsGoal; every /= 2)
@@ -183,7 +195,9 @@ public sealed class Shrinker(
         }
     }
 
-    /// <summary>Delta debugging (Zeller): takes out eighths, then smaller pieces, … then single ones.</summary>
+    /// <summary>
+    /// Delta debugging (Zeller): removes chunks of decreasing size, from eighths down to single items.
+    /// </summary>
     private void Remove<T>(Func<SimPlan, IReadOnlyList<T>> list, Func<SimPlan, IReadOnlyList<T>, SimPlan> with)
     {
         if (list(Plan).Count == 0 || _search.Try(with(Plan, [])))
@@ -220,7 +234,7 @@ public sealed class Shrinker(
 
             var taken = _search.First(candidates);
             isSmaller |= taken >= 0;
-            from += (taken < 0 ? candidates.Count : taken) * chunk; // What stood behind has moved to where it was.
+            from += (taken < 0 ? candidates.Count : taken) * chunk; // Later items fill the removed gap.
         }
 
         return isSmaller;
@@ -229,7 +243,7 @@ public sealed class Shrinker(
     private static IReadOnlyList<T> Without<T>(IReadOnlyList<T> all, int from, int count) =>
         [.. all.Take(from), .. all.Skip(from + count)];
 
-    /// <summary>The plan as it is, and with other chance.</summary>
+    /// <summary>Returns the plan followed by copies with other seeds.</summary>
     private List<SimPlan> SeedsOf(SimPlan plan)
     {
         var plans = new List<SimPlan> { plan };
@@ -242,7 +256,7 @@ public sealed class Shrinker(
     }
 
     /// <summary>
-    /// Many operations are there only to make a log long: with tight settings, fewer nodes and clients few are enough.
+    /// Tries fewer nodes and clients and smaller log limits, which makes operations that only fill the log unnecessary.
     /// </summary>
     private void Tighten()
     {
@@ -280,7 +294,7 @@ public sealed class Shrinker(
         }
     }
 
-    /// <summary>Brings the end near: halves the time of faults as long as the failure stays.</summary>
+    /// <summary>Halves the safety phase for as long as the plan still fails.</summary>
     private void ShortenSafetyPhase()
     {
         var setting = SettingsTable.SafetyPhase;
@@ -291,8 +305,8 @@ public sealed class Shrinker(
     }
 
     /// <summary>
-    /// Where no single piece can go, the failure hangs on moments that every cut moves: takes out random pieces, with
-    /// chance drawn anew, as long as the plan is more than a person reads.
+    /// Tries random subsets with new seeds until the plan is small enough. This helps with timing-dependent failures,
+    /// which disappear when any single item is removed.
     /// </summary>
     private void CutWithOtherChance(int idleRoundsMax)
     {

@@ -8,7 +8,7 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] nodes, bool changesQuotas = false)
 {
-    /// <summary>Each has a role of the same name.</summary>
+    /// <summary>The user names. Each user has a role of the same name.</summary>
     private static readonly string[] Users = ["even", "odd"];
 
     private static readonly KeyPermission AllKeys = new(KeyAccess.ReadWrite, new byte[1], new byte[1]);
@@ -66,7 +66,10 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
         process.AfterWork();
     }
 
-    /// <summary>Prefixes overlap, and limits are often below the use. One without a limit removes the quota.</summary>
+    /// <summary>
+    /// Draws a quota change. Prefixes overlap, limits are often below the usage, and a change without limits removes
+    /// the quota.
+    /// </summary>
     private SetQuota NextQuota()
     {
         var key = _chance.Pick(_keys);

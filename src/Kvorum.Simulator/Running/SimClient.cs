@@ -4,8 +4,7 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A client that works off its planned operations, one at a time, with the shipped decisions about where and when to
-/// ask again.
+/// A simulated client that executes its planned operations one at a time, with the production failover and retry logic.
 /// </summary>
 internal sealed class SimClient
 {
@@ -14,10 +13,10 @@ internal sealed class SimClient
     /// <summary>The shipped client's default timeout.</summary>
     private const long LongPatienceMin = 10_000_000;
 
-    /// <summary>With this delay on every link, one attempt can outlast its share of a short timeout.</summary>
+    /// <summary>The link delay from which one attempt can outlast its share of a short timeout.</summary>
     private const int DistantDelayMin = 20_000;
 
-    /// <summary>Operations that wait for the one under way; more are given up unasked.</summary>
+    /// <summary>The maximum number of queued operations. Further ones are dropped without being sent.</summary>
     private const int QueueMax = 16;
 
     private readonly SimWorld _world;
@@ -59,21 +58,21 @@ internal sealed class SimClient
         _endpoints = [.. nodes.Where(node => node.IsInUse).Select(node => node.Place)];
     }
 
-    /// <summary>Nothing is under way and nothing waits.</summary>
+    /// <summary>Whether no operation is in flight or queued.</summary>
     public bool IsIdle => _current is null && _queue.Count == 0;
 
-    /// <summary>How many operations asked for after <see cref="MustSucceed"/> did not.</summary>
+    /// <summary>The first operation that failed although <see cref="MustSucceed"/> was set; null if none did.</summary>
     public Operation? Failed { get; set; }
 
-    /// <summary>From now on every operation invoked must be answered.</summary>
+    /// <summary>Whether newly invoked operations must get a response.</summary>
     public bool MustSucceed { get; set; }
 
     public void Plan(PlannedOperation operation) => _world.At(operation.At, () => Arrive(operation));
 
-    /// <summary>Asks only these nodes from the next operation on.</summary>
+    /// <summary>Sets the nodes that the client uses, starting with its next operation.</summary>
     public void Use(IReadOnlyList<int> endpoints) => _endpoints = endpoints;
 
-    /// <summary>What is under way is unknown; what comes is not asked any more.</summary>
+    /// <summary>Ends the operation in flight with an unknown outcome, and drops all later ones.</summary>
     public void Stop()
     {
         _isStopped = true;
@@ -88,7 +87,7 @@ internal sealed class SimClient
     {
         if (_isStopped || _queue.Count >= QueueMax)
         {
-            return; // A cluster that is slower than its clients' plan must not have to work off what gathers.
+            return; // Drop the operation, so that a slow cluster does not build up a backlog.
         }
 
         _queue.Enqueue(operation);
@@ -120,14 +119,17 @@ internal sealed class SimClient
     }
 
     /// <summary>
-    /// What must be answered may need every node of a bare majority, be its disk slow for once: no client is so short
-    /// of time there.
+    /// The current operation's timeout. An operation that must succeed gets a minimum timeout, because it may depend on
+    /// a slow sync on any node of a bare majority.
     /// </summary>
     private long Patience => !_mustSucceed
         ? _settings.RequestTimeout
         : Math.Max(_settings.RequestTimeout, MayTakeLong ? LongPatienceMin : PatienceMin);
 
-    /// <summary>Above the quota, a write waits for NOSPACE, which is raised only after an election timeout.</summary>
+    /// <summary>
+    /// Whether a healthy cluster may respond slowly, because links are slow or because a write above the quota waits
+    /// for NOSPACE, which is raised only after an election timeout.
+    /// </summary>
     private bool MayTakeLong => _settings.DelayMin >= DistantDelayMin || _settings.QuotaBytes > 0;
 
     private bool HasIdentity => _settings.AuthChangesPerMinute > 0;
@@ -190,7 +192,7 @@ internal sealed class SimClient
         }
     }
 
-    /// <summary>The node's side has something to say; it travels back to the client.</summary>
+    /// <summary>Sends a node's response to the client over the simulated network.</summary>
     private void Reply(int endpoint, long attempt, SimAnswer answer)
     {
         if (_network.ClientDelay(endpoint) is { } delay)
@@ -238,7 +240,7 @@ internal sealed class SimClient
     {
         if (failover.MayBeApplied && _stamp is null)
         {
-            // Without a stamp a second copy could take effect as well.
+            // Without a session stamp, a retry could take effect a second time.
             End(OperationOutcome.Unknown, default, operation.Steps, true);
         }
         else
@@ -266,7 +268,7 @@ internal sealed class SimClient
             return;
         }
 
-        // A renewal that is answered early has no revision of its own.
+        // A renewal that is acknowledged before it is applied has no revision of its own.
         if (answer.Command is not { } result || (result.Status is CommandStatus.Ok
             && operation is { HasSession: false, Steps: [{ Kind: StepKind.KeepAlive }] }))
         {
@@ -293,7 +295,7 @@ internal sealed class SimClient
             case CommandStatus.SpaceExceeded when _settings.QuotaBytes > 0:
             case CommandStatus.PermissionDenied or CommandStatus.UserEmpty when HasIdentity:
 
-            // A node below cluster version 3 drops the sender, so two attempts may differ in it.
+            // Below cluster version 3 a node omits the user from a command, so two attempts may differ.
             case CommandStatus.SequenceReused
                 when HasIdentity && (failover.MayBeApplied || !ClientCommands.IsWrite(operation)):
                 var outcome = failover.MayBeApplied ? OperationOutcome.Unknown : OperationOutcome.NoEffect;
@@ -306,7 +308,9 @@ internal sealed class SimClient
         }
     }
 
-    /// <summary>The session expired: this attempt did nothing, but an earlier one may have.</summary>
+    /// <summary>
+    /// Handles an expired session: retries with a new one, unless an earlier attempt may have taken effect.
+    /// </summary>
     private void LoseSession(PlannedOperation operation, Failover failover)
     {
         _sequence = 0;
@@ -322,7 +326,9 @@ internal sealed class SimClient
         Next();
     }
 
-    /// <param name="isAnswer">That it has no effect is the right answer, not one that is missing.</param>
+    /// <param name="isAnswer">
+    /// Whether the operation got a legitimate refusal, which does not count as a liveness failure.
+    /// </param>
     private void End(
         OperationOutcome outcome, long revision, IReadOnlyList<Step> steps, bool hasSucceeded, bool isAnswer = false)
     {
@@ -335,7 +341,7 @@ internal sealed class SimClient
         _current = null;
         if (outcome is not OperationOutcome.Done && _keepsSession && _sequence == 1)
         {
-            _sequence = 0; // Nobody knows whether the session was opened.
+            _sequence = 0; // The session may not have been opened, so start a new one.
         }
 
         var ended = new Operation(
@@ -351,7 +357,7 @@ internal sealed class SimClient
         Begin();
     }
 
-    /// <summary>A request comes to a node: to its process, or to a closed port.</summary>
+    /// <summary>Delivers a request to a node, or refuses the connection if the node is down.</summary>
     private sealed class RequestArrives(
         SimClient client, SimNode node, long attempt, Command? command, RangeQuery? query, PlannedOperation operation,
         TimeSpan limit) : SimEvent
@@ -385,7 +391,7 @@ internal sealed class SimHistory(
 {
     public EffectLedger Ledger => ledger;
 
-    /// <summary>What more is asked of answers; null in runs without leases, compactions and looks back.</summary>
+    /// <summary>Additional checks of responses; null in runs without leases, compactions or historical reads.</summary>
     public AnswerRules? Rules { get; init; }
 
     private readonly List<Operation?> _operations = [];

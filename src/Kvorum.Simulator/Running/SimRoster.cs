@@ -3,34 +3,32 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>
-/// Who is a member, as the cluster itself decided: the newest committed membership, and what is in some log above it.
-/// </summary>
+/// <summary>Tracks the newest committed membership, and newer uncommitted ones in the members' logs.</summary>
 internal sealed class SimRoster(SimSettings settings) : WorldObserver
 {
     private readonly (LogIndex Index, Membership Membership)[] _seen =
         new (LogIndex, Membership)[SimSettings.PlacesMax + 1];
 
-    /// <summary>The newest membership anybody knows to be committed.</summary>
+    /// <summary>The newest membership that any node knows to be committed.</summary>
     public Membership Committed { get; private set; } =
         new(Enumerable.Range(1, settings.Voters).Select(voter => new NodeId((ulong)voter)), []);
 
     public LogIndex CommittedIndex { get; private set; }
 
-    /// <summary>No change is under way, and none is in a log that may still come to be committed.</summary>
+    /// <summary>Whether the membership is not joint, and no member's log holds an uncommitted change.</summary>
     public bool IsSettled => !Committed.IsJoint && Undecided().Count == 0;
 
     public bool IsMember(SimNode node) => Committed.Contains(new NodeId((ulong)node.Place));
 
     public bool IsVoter(SimNode node) => Committed.IsVoter(new NodeId((ulong)node.Place));
 
-    /// <summary>A voter, or a learner that becomes one by itself.</summary>
+    /// <summary>Whether the node is a voter, or a learner that will be promoted automatically.</summary>
     public bool Counts(SimNode node) =>
         IsVoter(node) || Committed.Find(new NodeId((ulong)node.Place)) is { JoinsByItself: true };
 
     public bool WasRemoved(SimNode node) => Committed.WasRemoved(new NodeId((ulong)node.Place));
 
-    /// <summary>Where the cluster looks for a node: as committed, or as a log says that may still be.</summary>
+    /// <summary>The node's peer addresses in the committed membership and in newer uncommitted ones.</summary>
     public IEnumerable<string> AddressesOf(SimNode node) =>
         Undecided().Prepend(Committed).Select(known => known.Find(new NodeId((ulong)node.Place))?.PeerUrl ?? "");
 

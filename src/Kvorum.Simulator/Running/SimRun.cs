@@ -1,6 +1,8 @@
 namespace Kvorum.Simulator;
 
-/// <summary>One run of a plan: the world put together, its phases in order, and what came of it.</summary>
+/// <summary>
+/// Executes one plan: builds the nodes, clients and checkers, runs the phases in order, and returns the result.
+/// </summary>
 internal sealed partial class SimRun
 {
     private readonly SimPlan _plan;
@@ -54,7 +56,7 @@ internal sealed partial class SimRun
 
         AddSpaceRules();
 
-        // A leader without room proposes nothing.
+        // Skip the expiry deadlines if disks may fill up, because a leader without space cannot propose expiries.
         if (Asks(plan, kind => kind is StepKind.Grant)
             && plan.Faults.All(fault => fault.Kind is not (FaultKind.DiskFull or FaultKind.NoSpace)))
         {
@@ -82,7 +84,7 @@ internal sealed partial class SimRun
         _faults = new FaultDriver(_world, _settings, _network, _nodes, _observers, atlas, _roster, _marks);
     }
 
-    /// <summary>How long an election may take, with everything around it, on nodes that are whole.</summary>
+    /// <summary>The time that healthy nodes are given to elect a leader and become stable.</summary>
     private long SettleTime =>
         10L * _settings.ElectionTicks * _settings.TickMicroseconds + 100L * _settings.DelayMean
         + 100L * _settings.SyncMean + 10_000_000;
@@ -134,8 +136,8 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// More was lost than the cluster can stand. Whatever else was broken is healed; then it goes on with a majority
-    /// that remembers, and nothing is lifted, or it stops and says why, also when every node was started again.
+    /// Heals all other faults after a loss beyond tolerance. The cluster must then either continue normally with an
+    /// intact majority, or halt and report the reason, even after all nodes restart.
     /// </summary>
     private void AfterLoss()
     {
@@ -174,13 +176,15 @@ internal sealed partial class SimRun
     private static bool Asks(SimPlan plan, Func<StepKind, bool> isAsked) =>
         plan.Operations.Any(operation => operation.Steps.Any(step => isAsked(step.Kind)));
 
-    /// <summary>One place for each node that the plan knows or may bring.</summary>
+    /// <summary>The number of node slots: one for each initial node and each node that the plan may add.</summary>
     private static int PlacesOf(SimPlan plan) => Math.Min(
         SimSettings.PlacesMax,
         plan.Settings.Voters + plan.Settings.Learners
         + plan.Faults.Count(fault => fault.Kind is FaultKind.AddMember or FaultKind.ReplaceMember));
 
-    /// <summary>Clients ask every node there is: one that joins, and one that was removed, too.</summary>
+    /// <summary>
+    /// Points clients at all nodes in use, including joining and removed ones. Returns false to keep the phase running.
+    /// </summary>
     private bool LetClientsKnowAll()
     {
         var places = _nodes.Where(node => node.IsInUse).Select(node => node.Place).ToArray();
@@ -201,7 +205,7 @@ internal sealed partial class SimRun
         return false;
     }
 
-    /// <summary>What was asked about members is answered, or given up, before a majority is chosen.</summary>
+    /// <summary>Waits for pending membership requests to finish, before the majority to heal is chosen.</summary>
     private void LetOperatorsFinish()
     {
         const long Patience = 10_000_000;
@@ -226,7 +230,7 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>A majority is whole again, the rest stays as it is: it must answer everything in time.</summary>
+    /// <summary>Runs the liveness phase: heals only a majority, which must then serve every request in time.</summary>
     private void Liveness()
     {
         Begin(SimPhase.Liveness);
@@ -236,7 +240,7 @@ internal sealed partial class SimRun
             client.Use(quorum);
         }
 
-        // First an election, on top of what is under way; then everything asked must be answered.
+        // Allow time for an election and for requests in flight. After that, every request must get a response.
         RunUntil(_world.Now + SettleTime, () => false);
         quorum = [.. quorum.Where(place => _roster.IsVoter(_nodes[place - 1]))];
         foreach (var client in _clients)
@@ -251,7 +255,7 @@ internal sealed partial class SimRun
         CheckAnswers("a healthy majority");
     }
 
-    /// <summary>Everything is whole again: all replicas come to the same state.</summary>
+    /// <summary>Runs the convergence phase: heals all nodes, whose replicas must then reach the same state.</summary>
     private void Convergence()
     {
         Begin(SimPhase.Convergence);
@@ -261,7 +265,9 @@ internal sealed partial class SimRun
         CheckAddresses();
     }
 
-    /// <summary>V6. Slow links or a slow process return, so that latency and priority may disagree.</summary>
+    /// <summary>
+    /// Checks that leadership settles (V6). The slow member is slowed again, so that latency and priority may conflict.
+    /// </summary>
     private void SettleLeader()
     {
         if (_violation is null && _settings is not { LeaderPriorities: 0, SlowMember: 0 })
@@ -278,7 +284,9 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>All nodes lose power at once; when they are back, what was acknowledged is there.</summary>
+    /// <summary>
+    /// Cuts the power to all nodes at once, restarts them, and checks that acknowledged writes survived.
+    /// </summary>
     private void FullRestart()
     {
         if (_violation is not null || _isCut)
@@ -305,7 +313,9 @@ internal sealed partial class SimRun
         ReadOnEveryMember();
     }
 
-    /// <summary>V4. Clients fail over, so they would not notice that only the leader serves reads.</summary>
+    /// <summary>
+    /// Checks that each member serves linearizable reads (V4). Normal clients fail over, which would hide a failure.
+    /// </summary>
     private void ReadOnEveryMember()
     {
         var client = _clients[0];
@@ -323,7 +333,7 @@ internal sealed partial class SimRun
             RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
             if (!_roster.IsMember(node))
             {
-                // A pending replacement removed it during the read, which then has to time out.
+                // A pending replacement removed the node during the read. Wait for the read to time out.
                 RunUntil(_world.Now + SettleTime, AreClientsIdle);
                 client.Failed = null;
             }
@@ -334,7 +344,7 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>Nobody keeps a lease alive any more: each ends, with its keys.</summary>
+    /// <summary>Checks that every lease expires now that no client renews it.</summary>
     private void EndLeases()
     {
         if (_violation is not null || _isCut || _leases.IsEmpty)
@@ -342,7 +352,7 @@ internal sealed partial class SimRun
             return;
         }
 
-        // All clocks began anew with the restart, and may be slow.
+        // The restart has reset the lease timers, and clocks may be slow.
         RunUntil(_world.Now + (4 * _leases.LongestLife) + SettleTime, () => _leases.IsEmpty && AreReplicasEqual());
         if (!_leases.IsEmpty)
         {
@@ -352,7 +362,7 @@ internal sealed partial class SimRun
         CheckEqual("after all leases ended");
     }
 
-    /// <summary>Whoever watches is told, in the end, of all that was written.</summary>
+    /// <summary>Checks that every watcher eventually receives all of its events.</summary>
     private void TellWatchers()
     {
         if (_violation is not null || _isCut)
@@ -470,7 +480,9 @@ internal sealed partial class SimRun
         Violate("V1", $"The replicas are not equal {when}: {States()}.");
     }
 
-    /// <summary>Who moved is looked for where it is, also by those that were away.</summary>
+    /// <summary>
+    /// Checks that every member, even one that was down, knows the current address of each peer (V3).
+    /// </summary>
     private void CheckAddresses()
     {
         var members = _nodes.Where(_roster.IsMember).ToArray();
@@ -501,7 +513,9 @@ internal sealed partial class SimRun
         return $"{string.Join("; ", states)}; members {_roster.Committed}";
     }
 
-    /// <summary>One write and one read per client, so that the phase has something to answer.</summary>
+    /// <summary>
+    /// Plans at least one write and one read per client, so that the liveness phase has requests to serve.
+    /// </summary>
     private void PlanProbes(long at, int count)
     {
         for (var i = 0; i < Math.Max(count, _clients.Length); i++)
@@ -515,7 +529,7 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>Reads every key, so that the judges see what is left in the end.</summary>
+    /// <summary>Plans a read of every key, so that the history checkers see the final state.</summary>
     private void ReadEverything()
     {
         var keys = new SortedSet<string>(StringComparer.Ordinal);

@@ -5,8 +5,8 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Watches a key or all of them over connections that end again and again, each time at another node from where it was;
-/// and holds what it is told against what was written (W1 to W9).
+/// A client that watches one key or a prefix. Its connection breaks repeatedly, and it resumes on a random node. It
+/// checks the events it receives against the committed changes (W1 to W9).
 /// </summary>
 internal sealed class SimWatcher
 {
@@ -58,7 +58,7 @@ internal sealed class SimWatcher
         _skipsDeletes = filter == 2;
     }
 
-    /// <summary>It was told of everything that was written so far.</summary>
+    /// <summary>Whether the watcher has received all matching changes so far.</summary>
     public bool HasAll
     {
         get
@@ -68,7 +68,7 @@ internal sealed class SimWatcher
         }
     }
 
-    /// <summary>The nodes it connects to from now on.</summary>
+    /// <summary>Sets the nodes for future connections. The first call starts the watcher.</summary>
     public void Use(IReadOnlyList<int> places)
     {
         var isFirst = _endpoints.Count == 0;
@@ -79,7 +79,9 @@ internal sealed class SimWatcher
         }
     }
 
-    /// <summary>From now on it is quick, and its connections last: else chance may keep it from its end.</summary>
+    /// <summary>
+    /// Stops slow reading and the breaking of new connections, which could keep the watcher from catching up.
+    /// </summary>
     public void CalmDown() => _isCalm = true;
 
     public override string ToString() => $"Watcher {_number} of {_key}{(_isPrefix ? "*" : "")}"
@@ -104,7 +106,9 @@ internal sealed class SimWatcher
         }
     }
 
-    /// <summary>The connection breaks: what is under way is lost, and the next begins where this one was.</summary>
+    /// <summary>
+    /// Breaks the connection, losing responses in flight, and schedules a reconnect that resumes the watch.
+    /// </summary>
     private void End(long connection)
     {
         if (connection != _connection)
@@ -119,11 +123,11 @@ internal sealed class SimWatcher
 
         _watcher = null;
         _process = null;
-        _connection++; // Nothing more of this one is heard.
+        _connection++; // Ignore any further responses on this connection.
         _world.At(_world.Now + RetryPause, Connect);
     }
 
-    /// <summary>The node has the request.</summary>
+    /// <summary>Creates the watch on the node that has received the request.</summary>
     private void Begin(SimProcess process, long connection)
     {
         if (connection != _connection)
@@ -148,7 +152,7 @@ internal sealed class SimWatcher
         _world.At(_world.Now + pause, new Service(process, this, connection));
     }
 
-    /// <summary>The node sends what there is.</summary>
+    /// <summary>Sends the pending events from the node to the watcher.</summary>
     private void Serve(SimProcess process, long connection)
     {
         if (connection != _connection || _watcher is not { } watcher)
@@ -171,7 +175,7 @@ internal sealed class SimWatcher
             return;
         }
 
-        _heardAt = Math.Max(_heardAt + 1, _world.Now + delay); // One behind the other, as in any stream.
+        _heardAt = Math.Max(_heardAt + 1, _world.Now + delay); // A stream delivers in order.
         var made = watcher.MadeAtRevision;
         _world.At(_heardAt, () => Hear(connection, made, events, before, progress));
     }
@@ -180,7 +184,7 @@ internal sealed class SimWatcher
     {
         if (connection != _connection || progress == default)
         {
-            return; // The node is stopping, or nobody listens any more.
+            return; // The node is stopping, or the connection has ended.
         }
 
         if (_next == 0)
@@ -208,7 +212,7 @@ internal sealed class SimWatcher
         Follow(events.Count > 0 ? events[^1].Revision : 0, progress.Revision);
     }
 
-    /// <summary>What it lacks is compacted up to there: the next connection begins with what is left.</summary>
+    /// <summary>Checks a "compacted" response, and resumes at the compacted revision on a new connection.</summary>
     private void GoOnAfter(long compacted, long connection)
     {
         _marks.ReachIf(true, "watch.compacted");
@@ -233,7 +237,7 @@ internal sealed class SimWatcher
         }
     }
 
-    /// <summary>What is wrong with an event; null when it is the next one there was.</summary>
+    /// <summary>Checks that an event is the next expected change. Returns the violation, or null.</summary>
     private (string Rule, string Text)? Wrong(KeyEvent told, string? before)
     {
         SkipUnwanted();
@@ -268,7 +272,7 @@ internal sealed class SimWatcher
             return ("W8", $"{said}, created: {isCreated}; expected {expected}.");
         }
 
-        // What was before an event is not kept longer than the revision before it.
+        // The previous value may be missing once the event's revision has been compacted.
         if (before != expected.Before && (before is not null || told.Revision > _ledger.Compacted))
         {
             return ("W9", $"{said}, previous value {before ?? "nothing"}; expected {expected}.");
@@ -278,7 +282,9 @@ internal sealed class SimWatcher
         return null;
     }
 
-    /// <summary>Nothing of what it was told is cut, and nothing is left out below where it is told to be.</summary>
+    /// <summary>
+    /// Checks that a response splits no revision (W4), and that its progress revision skips no event (W5).
+    /// </summary>
     private void Follow(long last, long progress)
     {
         SkipUnwanted();
@@ -310,7 +316,7 @@ internal sealed class SimWatcher
 
     private bool Concerns(string key) => _isPrefix ? key.StartsWith(_key, StringComparison.Ordinal) : key == _key;
 
-    /// <summary>The request comes to a node: to its process, or to a closed port.</summary>
+    /// <summary>Delivers a watch request to a node, or refuses the connection if the node is down.</summary>
     private sealed class Arrival(SimWatcher watcher, SimNode node, long connection) : SimEvent
     {
         public override void Run()

@@ -1,12 +1,12 @@
 namespace Kvorum.Simulator;
 
-/// <summary>The simulator's face: plans from seeds, runs from plans.</summary>
-/// <remarks>Any thread may run one; a run uses only the thread that calls it and shares nothing with others.</remarks>
+/// <summary>The simulator's entry point: creates plans from seeds, and runs them.</summary>
+/// <remarks>Runs may execute in parallel. Each uses only its calling thread and shares no state with others.</remarks>
 public static class Simulation
 {
     /// <summary>Draws swarm settings, faults and operations from a seed.</summary>
-    /// <param name="voters">How many voters the cluster has at the start; null: drawn, too.</param>
-    /// <param name="rate">Operations that clients begin in a simulated second; null: drawn, too.</param>
+    /// <param name="voters">The initial number of voters; null to draw it from the seed.</param>
+    /// <param name="rate">Client operations per simulated second; null to draw the rate from the seed.</param>
     public static SimPlan Plan(ulong seed, int? voters = null, int? rate = null)
     {
         var drawn = SwarmSettings.Draw(seed);
@@ -22,14 +22,15 @@ public static class Simulation
         new(seed, settings, FaultPlan.Draw(seed, settings), Workload.Draw(seed, settings));
 
     /// <summary>
-    /// Runs a plan to its end or to the first violation: safety, liveness, convergence, full restart, judges.
+    /// Runs a plan to its end or first violation. The phases are safety, liveness, convergence, full restart and
+    /// history checks.
     /// </summary>
     /// <param name="trace">Called with one line per event when given; does not change the run.</param>
     public static SimResult Run(SimPlan plan, Action<string>? trace = null) =>
         new SimRun(plan, [], trace).Run();
 
-    /// <summary>The same, and writes what happened for people to play back (docs/formats.md, Recordings).</summary>
-    /// <param name="title">What the recording is called where it is shown.</param>
+    /// <summary>Runs a plan and writes a recording for playback (docs/formats.md, Recordings).</summary>
+    /// <param name="title">The recording's display title.</param>
     /// <exception cref="IOException">The recording cannot be written.</exception>
     public static SimResult Record(SimPlan plan, Stream recording, string title)
     {
@@ -40,11 +41,13 @@ public static class Simulation
         return result;
     }
 
-    /// <summary>The same, given up without a verdict when nothing was violated by that moment.</summary>
+    /// <summary>
+    /// Runs a plan, but stops without a verdict if nothing has been violated by <paramref name="end"/>.
+    /// </summary>
     /// <param name="end">Virtual time in microseconds.</param>
     public static SimResult RunUntil(SimPlan plan, long end) => new SimRun(plan, [], trace: null, end).Run();
 
-    /// <summary>The same with observers besides the usual ones.</summary>
+    /// <summary>Runs a plan with additional observers.</summary>
     internal static SimResult Run(SimPlan plan, IReadOnlyList<WorldObserver> observers, Action<string>? trace = null) =>
         new SimRun(plan, observers, trace).Run();
 }

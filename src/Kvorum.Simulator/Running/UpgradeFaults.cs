@@ -24,7 +24,7 @@ internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver
         }
     }
 
-    /// <summary>Once finalization has begun, the remedy for a node with an old build is to upgrade it.</summary>
+    /// <summary>Upgrades all remaining old builds once finalization has begun, as an operator would.</summary>
     public void Heal()
     {
         if (Array.Exists(nodes, node => node.IsFenced))

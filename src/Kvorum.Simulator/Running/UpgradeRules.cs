@@ -69,7 +69,10 @@ internal sealed class UpgradeRules(SimSettings settings, SimRoster roster, Marks
         }
     }
 
-    /// <summary>Later members are exempt: one may be added between the leader's decision and its entry.</summary>
+    /// <summary>
+    /// Checks that the initial voters are fenced when the leader raises the version. Later members are exempt, because
+    /// one may be added between the leader's decision and its entry.
+    /// </summary>
     private void CheckProposal(Membership membership)
     {
         marks.ReachIf(true, IsNewCluster ? "upgrade.bootstrapped" : "upgrade.finalized");

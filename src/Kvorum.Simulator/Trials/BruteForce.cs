@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What of the answers must come out right.</summary>
+/// <summary>The parts of a response that must match the model.</summary>
 [Flags]
 internal enum Rule
 {
@@ -10,8 +10,8 @@ internal enum Rule
 }
 
 /// <summary>
-/// Tries every order of a small history, with every subset of the operations whose outcome is unknown. The judges must
-/// say the same.
+/// The oracle for testing history checkers. It tries every order of a small history, with every subset of the
+/// operations of unknown outcome.
 /// </summary>
 internal sealed class BruteForce(IReadOnlyList<Operation> history, Rule rules)
 {

@@ -2,10 +2,12 @@ using System.Globalization;
 
 namespace Kvorum.Simulator;
 
-/// <summary>A judge beside brute force on many small histories, of each workload in turn.</summary>
+/// <summary>
+/// Compares a history checker with brute force on many small histories, cycling through the workloads.
+/// </summary>
 internal sealed record Differential(Mix[] Workloads, Rule Rules)
 {
-    /// <summary>Twice the 10,000 histories the bar asks for each judge.</summary>
+    /// <summary>The default number of histories per checker, twice the required 10,000.</summary>
     public const int Histories = 20_000;
 
     public static Differential TotalOrder { get; } = new([Mix.Mixed], Rule.Revisions | Rule.Lengths);
@@ -17,8 +19,8 @@ internal sealed record Differential(Mix[] Workloads, Rule Rules)
     public static Differential ListAppend { get; } = new([Mix.ListTransactions], Rule.Values);
 
     /// <summary>
-    /// Half of the histories as a correct store made them, half with one to three things changed. Null when judge and
-    /// brute force agree on every one; else the first disagreement.
+    /// Returns the first disagreement between the checker and brute force, or null. Half of the histories come from a
+    /// correct store, and the other half have one to three mutations.
     /// </summary>
     public string? FindDisagreement(
         IJudge judge, Tally? tally = null, long histories = Histories, ulong first = 1,
@@ -64,7 +66,7 @@ internal sealed record Differential(Mix[] Workloads, Rule Rules)
         + $"{string.Join(' ', operation.Steps.Select(step => step.Seen?.ModRevision))}");
 }
 
-/// <summary>How often a comparison came out which way: it proves nothing when one way is rare.</summary>
+/// <summary>Counts valid and invalid histories. The comparison proves little if either kind is rare.</summary>
 internal sealed class Tally
 {
     public long Possible { get; private set; }

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What kinds of operations a made history has.</summary>
+/// <summary>The kinds of operations in a generated history.</summary>
 internal enum Mix
 {
     /// <summary>Everything: registers, lists, deletes, compares, transactions over two keys, local reads.</summary>
@@ -9,7 +9,9 @@ internal enum Mix
     /// <summary>One key per operation: reads, writes, deletes, appends, compares.</summary>
     SingleKey,
 
-    /// <summary>One key, written a lot; half of the writes are unanswered, or answered when all else is over.</summary>
+    /// <summary>
+    /// Many writes to one key, of which about half get no response until the end of the history, or never.
+    /// </summary>
     InDoubt,
 
     /// <summary>One append or read per operation.</summary>
@@ -20,12 +22,12 @@ internal enum Mix
 }
 
 /// <summary>
-/// Histories of a correct store: clients overlap, operations take effect at a moment between invocation and answer,
-/// and some answers are lost. Every draw comes from the seed.
+/// Generates histories of a correct store from a seed. Clients run concurrently, an operation takes effect between its
+/// invocation and its response, and some responses are lost.
 /// </summary>
 internal sealed class HistoryMaker
 {
-    /// <summary>When all else is over.</summary>
+    /// <summary>A time after all other events.</summary>
     private const long End = 1L << 50;
 
     private readonly KeyedChance _chance;
@@ -45,8 +47,8 @@ internal sealed class HistoryMaker
         _workload = workload;
     }
 
-    /// <param name="keys">Times two registers and two lists.</param>
-    /// <param name="isAnswered">Every operation was answered; what the store refused had no effect.</param>
+    /// <param name="keys">The number of key sets, each of two registers and two lists.</param>
+    /// <param name="isAnswered">Whether every operation gets a response, so that no outcome is unknown.</param>
     public static List<Operation> Make(
         ulong seed, Mix workload, int count, int clients = 3, int slack = 1_000, int keys = 1,
         bool isAnswered = false) =>
@@ -84,7 +86,9 @@ internal sealed class HistoryMaker
             .Select((operation, number) => operation with { Number = number })];
     }
 
-    /// <summary>Times are multiples of 1,000 plus a number of their own, so no two are equal.</summary>
+    /// <summary>
+    /// Adds a random call. Its times are multiples of 1,000 plus an offset of its own, to avoid ties.
+    /// </summary>
     private void AddCall(int i, int client, int slack, long[] now)
     {
         var steps = Spread(Steps());
@@ -138,7 +142,7 @@ internal sealed class HistoryMaker
         }
     }
 
-    /// <summary>The same steps on another set of keys.</summary>
+    /// <summary>Moves the steps to a randomly chosen key set.</summary>
     private List<Step> Spread(List<Step> steps)
     {
         var set = _keys == 1 ? 0 : Draw(_keys);

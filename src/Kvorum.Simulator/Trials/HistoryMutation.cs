@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Changes one thing in a history; it may or may not be explainable afterwards.</summary>
+/// <summary>Makes one random change to a history, which may or may not leave it valid.</summary>
 internal static class HistoryMutation
 {
     public static List<Operation> Apply(IReadOnlyList<Operation> history, ulong seed)
@@ -19,7 +19,7 @@ internal static class HistoryMutation
                 break;
             case 1 when operation.Outcome == OperationOutcome.Done
                 && operation.Steps.Any(step => step.Kind == StepKind.CompareValue):
-                // Nothing is told after a compare that failed.
+                // A failed comparison returns no observations.
                 changed[at] = operation with
                 {
                     Succeeded = !operation.Succeeded,
@@ -62,7 +62,7 @@ internal static class HistoryMutation
             return changed;
         }
 
-        var seen = changed[at].Seen!.Value; // FindIndex saw it.
+        var seen = changed[at].Seen!.Value; // FindIndex chose a step whose Seen is not null.
         seen = changed[at].Kind == StepKind.Append ? seen with { Length = Math.Max(1, seen.Length + draw(3) - 1) }
             : draw(4) == 0 ? seen with { ModRevision = draw(8) }
             : changed[at].Key[0] == 'l' ? seen with { Value = OtherList(seen.Value, history, draw) }

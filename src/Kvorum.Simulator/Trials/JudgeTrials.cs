@@ -1,23 +1,23 @@
 namespace Kvorum.Simulator;
 
-/// <summary>How a judge did.</summary>
-/// <param name="Histories">Small histories it was compared on with brute force.</param>
-/// <param name="Possible">Of these, how many can be explained.</param>
-/// <param name="Planted">Larger histories with one planted anomaly.</param>
-/// <param name="Mistake">The first wrong answer; null for none.</param>
+/// <summary>The result of validating one history checker.</summary>
+/// <param name="Histories">The number of small histories on which it was compared with brute force.</param>
+/// <param name="Possible">How many of the small histories are valid.</param>
+/// <param name="Planted">The number of larger histories with a planted anomaly.</param>
+/// <param name="Mistake">The checker's first wrong verdict; null for none.</param>
 public sealed record JudgeTrial(
     string Judge, long Histories, long Possible, long Planted, string? Mistake);
 
 /// <summary>
-/// Who judges the judges: each beside trying every order, on small histories made from seeds, half of them with
-/// something changed; and on larger ones with one planted anomaly, which it must name.
+/// Validates the history checkers. Each must agree with brute force on small generated histories, half of which are
+/// mutated, and must identify the anomalies planted in larger ones.
 /// </summary>
 public static class JudgeTrials
 {
-    /// <summary>Larger histories with a planted anomaly, over all judges, at least.</summary>
+    /// <summary>The minimum number of histories with a planted anomaly, summed over all checkers.</summary>
     public const int PlantedMin = 1_000;
 
-    /// <summary>Operations before a planted anomaly.</summary>
+    /// <summary>The number of correct operations that precede a planted anomaly.</summary>
     public const int BeginningCount = 60;
 
     private static readonly (IJudge Judge, Differential Differential)[] _judges =
@@ -28,13 +28,13 @@ public static class JudgeTrials
         (new ListAppendJudge(), Differential.ListAppend),
     ];
 
-    /// <summary>Behind how many beginnings each anomaly is planted.</summary>
+    /// <summary>The number of different correct prefixes that each anomaly is tested with.</summary>
     private static int Beginnings => (PlantedMin + PlantedAnomaly.All.Count - 1) / PlantedAnomaly.All.Count;
 
-    /// <summary>One trial per judge, as they are asked for.</summary>
-    /// <param name="seed">The first of the small histories.</param>
+    /// <summary>Validates the checkers one at a time, as the result is enumerated.</summary>
+    /// <param name="seed">The seed of the first history.</param>
     /// <param name="histories">Small histories per judge.</param>
-    /// <param name="cancel">Ends the trial under way; what it shows then is of the histories done.</param>
+    /// <param name="cancel">Stops the validation. The result then covers the histories checked so far.</param>
     public static IEnumerable<JudgeTrial> Run(ulong seed, long histories, CancellationToken cancel)
     {
         foreach (var (judge, differential) in _judges)

@@ -1,6 +1,8 @@
 namespace Kvorum.Simulator;
 
-/// <summary>An anomaly as a story, and what a judge must call it.</summary>
+/// <summary>
+/// An anomaly in the notation of <see cref="Story"/>, and the name that a checker must report for it.
+/// </summary>
 internal sealed record PlantedAnomaly(string Judge, string Name, string Text)
 {
     private const string TotalOrder = "total order";
@@ -58,7 +60,8 @@ internal sealed record PlantedAnomaly(string Judge, string Name, string Text)
     ];
 
     /// <summary>
-    /// Plants it behind a correct beginning on other keys. Null when the judge calls it by its name and points at it.
+    /// Appends the anomaly to a correct history on other keys. Returns null if the checker reports the right name and
+    /// blames only planted operations; otherwise describes the mistake.
     /// </summary>
     public string? FindMistake(IJudge judge, ulong seed, int beginningCount)
     {

@@ -1,13 +1,13 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A key space in the plainest way there is: texts, copied on every change. Shares no code with the judges.
+/// A minimal reference store of strings, copied on every change. It shares no code with the history checkers.
 /// </summary>
 internal sealed record SmallStore(long Revision, SortedDictionary<string, (string Value, long Revision)> Rows)
 {
     public static SmallStore Empty { get; } = new(1, new(StringComparer.Ordinal));
 
-    /// <summary>What the operation would answer here and the store it would leave.</summary>
+    /// <summary>Returns the store after the operation, and the operation with its response filled in.</summary>
     public (SmallStore After, Operation Answer) Run(Operation operation)
     {
         var holds = operation.Steps

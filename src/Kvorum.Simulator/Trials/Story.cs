@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Histories as short texts. "|" separates moments; within one, "&amp;" begins each of several operations that overlap,
-/// and "," separates their steps. "no" is an operation without effect, "un" one without an answer.
+/// Parses a compact notation for histories. "|" separates points in time, "&amp;" starts each of several concurrent
+/// operations, and "," separates steps. The prefix "no" marks an operation without effect, and "un" an unknown outcome.
 /// </summary>
 /// <remarks>
 /// Steps: "w key value", "r key value/mod" ("-" for nothing, "[a,b]" for a list), "a key item length", "c key expected

@@ -13,7 +13,7 @@ internal sealed class PlannedKill(string directory, int syncsBefore, int recover
 
     public bool HasStruck => _syncs > syncsBefore;
 
-    /// <summary>Counts a sync that is about to begin; true when the process ends instead.</summary>
+    /// <summary>Counts a sync that is about to begin. Returns true if the process must be killed instead.</summary>
     public bool StrikesAtSync(string path)
     {
         _syncs += Path.GetFileName(path) == directory || _syncs > 0 ? 1 : 0;

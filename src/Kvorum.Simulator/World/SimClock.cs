@@ -1,8 +1,7 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A node's own clock: runs faster or slower than the world by some parts per million, jumps forward, and may stand
-/// still while the node is paused. Never goes back, as a monotonic clock does not.
+/// A node's monotonic clock. It may drift from virtual time, jump forward, or stand still while the node is paused.
 /// </summary>
 internal sealed class SimClock(SimWorld world) : TimeProvider
 {
@@ -33,17 +32,19 @@ internal sealed class SimClock(SimWorld world) : TimeProvider
         _rate = Math.Max(Million / 100, Million + drift);
     }
 
-    /// <summary>Time passed that the node did not see.</summary>
+    /// <summary>Advances the monotonic clock by the given amount in one jump.</summary>
     public void JumpForward(long microseconds)
     {
         Rebase();
         _localBase += microseconds;
     }
 
-    /// <summary>The wall clock, which nothing may rely on, goes anywhere.</summary>
+    /// <summary>Shifts the wall clock in either direction. No node logic may depend on it.</summary>
     public void JumpWall(long microseconds) => _wallOffset += microseconds;
 
-    /// <summary>The clock stood still since <paramref name="worldTime"/>.</summary>
+    /// <summary>
+    /// Takes back the time elapsed since <paramref name="worldTime"/>, as if the clock had been frozen.
+    /// </summary>
     public void StoodStillSince(long worldTime)
     {
         Rebase();

@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A node's medium: files and names, each as programs see it and as it survives a loss of power. Outlives the node's
-/// processes; each opens it through a <see cref="SimDiskHandle"/>.
+/// A node's simulated disk, which tracks both the visible and the durable state of files and directory entries. It
+/// outlives the node's processes, each of which uses a <see cref="SimDiskHandle"/>.
 /// </summary>
 internal sealed class SimDisk(SimWorld world, int place)
 {
@@ -13,28 +13,28 @@ internal sealed class SimDisk(SimWorld world, int place)
 
     public ChanceSource Chance { get; } = new(world.Chance, ChanceStream.Disk, (ulong)place);
 
-    /// <summary>Names and files as programs see them, in the order of names.</summary>
+    /// <summary>The visible files, sorted by path.</summary>
     public SortedList<string, SimFile> Names => _names;
 
-    /// <summary>The most bytes of all files; more is "no space left".</summary>
+    /// <summary>The disk's capacity in bytes. Growing a file beyond it fails with ENOSPC.</summary>
     public long Quota { get; set; } = long.MaxValue;
 
-    /// <summary>Until when calls that write fail with ENOSPC, and how many of them.</summary>
+    /// <summary>The end time and probability of injected ENOSPC errors on calls that write.</summary>
     public (long Until, int PerMillion, ChanceSource Chance)? NoSpace { get; set; }
 
-    /// <summary>A read has failed, which a node rightly takes for damage.</summary>
+    /// <summary>Whether a read has ever failed, which a node may correctly treat as corruption.</summary>
     public bool HasReadFailed { get; set; }
 
     /// <summary>Syncs fail until this moment.</summary>
     public long SyncFailsUntil { get; set; }
 
-    /// <summary>So many syncs of files fail, and the next one does not.</summary>
+    /// <summary>The number of upcoming file syncs that will fail.</summary>
     public int SyncFailures { get; set; }
 
     /// <summary>Reads fail until this moment.</summary>
     public long ReadFailsUntil { get; set; }
 
-    /// <summary>The next write to the log goes elsewhere, or nowhere, and is called a success.</summary>
+    /// <summary>Whether the next log write is stored, or silently lost or misdirected.</summary>
     public WriteFate NextLogWrite { get; set; }
 
     public long BytesUsed
@@ -89,10 +89,12 @@ internal sealed class SimDisk(SimWorld world, int place)
         _pendingNames.RemoveRange(kept, _pendingNames.Count - kept);
     }
 
-    /// <summary>The process ended; the operating system and its cache live on.</summary>
+    /// <summary>
+    /// Releases the file locks when the process ends. Unsynced data stays in the operating system's cache.
+    /// </summary>
     public void EndProcess() => _locked.Clear();
 
-    /// <summary>The machine lost power: what was not synced is there, gone, or torn.</summary>
+    /// <summary>Simulates a power loss, in which each unsynced write is kept, lost or torn.</summary>
     public void LosePower(CrashKeeps keeps)
     {
         EndProcess();
@@ -102,7 +104,7 @@ internal sealed class SimDisk(SimWorld world, int place)
         {
             CrashKeeps.Nothing => 0,
             CrashKeeps.Everything => _pendingNames.Count,
-            _ => Chance.Below(_pendingNames.Count + 1), // A journal keeps the order of names.
+            _ => Chance.Below(_pendingNames.Count + 1), // Journaling keeps directory changes in order.
         };
         for (var i = 0; i < kept; i++)
         {
@@ -123,7 +125,7 @@ internal sealed class SimDisk(SimWorld world, int place)
         }
     }
 
-    /// <summary>Everything is gone, as after a new disk was put in.</summary>
+    /// <summary>Deletes all files, as if the disk had been replaced.</summary>
     public void Wipe()
     {
         _pendingNames.Clear();
@@ -132,7 +134,7 @@ internal sealed class SimDisk(SimWorld world, int place)
         _locked.Clear();
     }
 
-    /// <summary>What is on the medium now, to be put back later.</summary>
+    /// <summary>Copies the durable state, for a later <see cref="Restore"/>.</summary>
     public SortedList<string, SimFile> Backup()
     {
         var copy = new SortedList<string, SimFile>(StringComparer.Ordinal);
@@ -176,7 +178,7 @@ internal sealed class SimDisk(SimWorld world, int place)
     }
 }
 
-/// <summary>What becomes of a write that is called a success.</summary>
+/// <summary>What really happens to a write that the disk reports as successful.</summary>
 internal enum WriteFate
 {
     Stored = 0,

@@ -2,7 +2,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The port <see cref="IDisk"/> of one process: counts operations, fails as planned.</summary>
+/// <summary>One process's <see cref="IDisk"/>, which counts operations and injects the planned failures.</summary>
 internal sealed class SimDiskHandle(SimProcess process) : IDisk
 {
     private const int NoSpace = 28;
@@ -11,7 +11,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     private readonly SimDisk _disk = process.Node.Disk;
     private readonly SimWorld _world = process.World;
 
-    /// <summary>The process ends at the so-many-th operation from now that changes something; 0: at none.</summary>
+    /// <summary>The number of modifying operations until the process crashes; 0 for never.</summary>
     public int OperationsUntilCrash { get; set; }
 
     public IDiskFile Open(string path, bool create)
@@ -99,7 +99,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         return _disk.TryLock(path) ? new HeldLock(this, path) : null;
     }
 
-    /// <summary>Paths are joined with the host's separator, on which no run may depend.</summary>
+    /// <summary>Normalizes path separators, so that a run does not depend on the host's operating system.</summary>
     private static string Plain(string path) => path.Replace('\\', '/');
 
     private void ThrowIfGone(string path)
@@ -142,7 +142,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         _world.Trace(kind, process.Place, what, (ulong)path.Length);
     }
 
-    /// <summary>The planned end of the process comes after the operation had its effect, before it is told.</summary>
+    /// <summary>Triggers the planned crash when it is due, before the disk operation returns to its caller.</summary>
     private void EndOperation(string path)
     {
         if (OperationsUntilCrash > 0 && --OperationsUntilCrash == 0)
@@ -163,7 +163,9 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         }
     }
 
-    /// <summary>A write that fails may have stored its first bytes.</summary>
+    /// <summary>
+    /// Injects ENOSPC if that fault is active. A failing write may first store a prefix of its bytes.
+    /// </summary>
     private void ThrowIfNoSpace(string path, SimFile? file = null, ReadOnlySpan<byte> bytes = default, long offset = 0)
     {
         if (_disk.NoSpace is var (until, perMillion, chance) && until > _world.Now && chance.Hits(perMillion))

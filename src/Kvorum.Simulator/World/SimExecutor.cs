@@ -3,8 +3,8 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Where a process's workers run: a woken worker's turn begins after a drawn delay, that of the log worker after the
-/// time a sync takes, so that what it writes is not durable before.
+/// Runs a process's workers as simulation events, each after a random delay. The log worker is delayed by the duration
+/// of a sync, so that its writes do not become durable too early.
 /// </summary>
 internal sealed class SimExecutor(SimProcess process) : IExecutor
 {
@@ -67,7 +67,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             var speed = Process.Node.Speed;
             if (_isLog && speed.HasSlowDisk && Process.IsOpen)
             {
-                // The delay comes before the turn, where the node would not take it for a sync.
+                // The simulated delay precedes the turn, so start the sync timer here for the node to measure it.
                 (_sync = Process.Kvorum.Syncs).Begin();
             }
 
@@ -115,7 +115,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             var clock = Process.Node.Clock;
             if (clock.Local < _next)
             {
-                // The clock stood still meanwhile.
+                // The node's clock has fallen behind since this tick was scheduled.
                 Process.World.At(clock.WorldTimeOf(_next), this);
                 return;
             }
@@ -126,7 +126,9 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
     }
 }
 
-/// <summary>Something that happens inside a process: never after its end, and only when it is not paused.</summary>
+/// <summary>
+/// An event inside a process. It is deferred while the process is paused, and dropped if the process has ended.
+/// </summary>
 internal abstract class ProcessEvent(SimProcess process) : SimEvent
 {
     protected SimProcess Process { get; } = process;
@@ -157,28 +159,28 @@ internal abstract class ProcessEvent(SimProcess process) : SimEvent
     protected abstract void Execute();
 }
 
-/// <summary>How long things take on a node.</summary>
+/// <summary>Draws a node's scheduling, sync and apply delays.</summary>
 internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
 {
     private const long SlowSyncMax = 5_000_000;
 
     private readonly ChanceSource _chance = new(world.Chance, ChanceStream.Executor, (ulong)place);
 
-    /// <summary>The disk is slow: each sync takes this much longer, in microseconds.</summary>
+    /// <summary>The extra time that each sync takes, in microseconds.</summary>
     public long SyncExtra { get; set; }
 
-    /// <summary>Until that time, each turn of the applier takes this much longer.</summary>
+    /// <summary>The extra time that each turn of the applier takes, and when that fault ends.</summary>
     public (long Extra, long Until) SlowApply { get; set; }
 
-    /// <summary>Some syncs take much longer, and applying as well, as the settings say.</summary>
+    /// <summary>Whether the random slow syncs and apply delays from the settings are active.</summary>
     public bool HasSlowSyncs { get; set; } = true;
 
-    /// <summary>This is the plan's <see cref="SimSettings.SlowMember"/>, and it is slow at present.</summary>
+    /// <summary>Whether this node is the plan's <see cref="SimSettings.SlowMember"/> and is currently slowed.</summary>
     public bool IsSlowMember { get; set; } = place == settings.SlowMember;
 
     public bool HasSlowDisk => IsSlowMember && settings.SlowPart == 0;
 
-    /// <summary>Added to each message that it sends.</summary>
+    /// <summary>The extra delay of each message that the node sends.</summary>
     public long LinkExtra => IsSlowMember && settings.SlowPart == 1 ? 50_000 : 0;
 
     /// <summary>How long a throttled process must still wait: it runs for half a tick in every three.</summary>
@@ -188,7 +190,7 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
 
     public long Wake() => 1 + _chance.Below(20);
 
-    /// <summary>The state machine may be far behind the log: it computes, or the engine stalls.</summary>
+    /// <summary>Draws the delay before an apply turn, which models slow computation or a stalled engine.</summary>
     public long Apply() => Wake() + (HasSlowSyncs && settings.ApplyDelayMean > 0
         ? Math.Min(SlowSyncMax, _chance.Exponential(settings.ApplyDelayMean))
         : 0) + Math.Max(0, Math.Min(SlowApply.Extra, SlowApply.Until - world.Now));

@@ -1,20 +1,20 @@
 namespace Kvorum.Simulator;
 
-/// <summary>What a loss of power leaves of what was not synced.</summary>
+/// <summary>Which unsynced writes survive a power loss.</summary>
 internal enum CrashKeeps
 {
     Nothing = 0,
     Everything = 1,
     Prefix = 2,
 
-    /// <summary>Any subset, torn at sectors.</summary>
+    /// <summary>Any subset of the written sectors survives.</summary>
     Subset = 3,
 }
 
-/// <summary>How one loss of power tears.</summary>
-/// <param name="SectorBytes">512 or 4,096: what is written as one.</param>
-/// <param name="KeepPerMillion">The chance of each piece to survive.</param>
-/// <param name="HasGarbage">Whether what was extended and not written shows garbage instead of zeros.</param>
+/// <summary>How one power loss affects unsynced writes.</summary>
+/// <param name="SectorBytes">The atomic unit of writing: 512 or 4,096.</param>
+/// <param name="KeepPerMillion">The probability that a sector survives.</param>
+/// <param name="HasGarbage">Whether lost sectors beyond the old end of a file read as garbage instead of zeros.</param>
 internal readonly record struct CrashStyle(CrashKeeps Keeps, int SectorBytes, int KeepPerMillion, bool HasGarbage)
 {
     public static CrashStyle Draw(CrashKeeps keeps, ChanceSource chance) => new(
@@ -23,15 +23,15 @@ internal readonly record struct CrashStyle(CrashKeeps Keeps, int SectorBytes, in
 }
 
 /// <summary>
-/// A file's bytes twice: as programs see them, and as they are on the medium; between the two the ordered writes that
-/// were not synced. In pages, so that long stretches of zeros cost nothing.
+/// A simulated file: its visible content, its durable content, and the ordered list of unsynced writes. Content is
+/// stored in sparse pages, so long runs of zeros use no memory.
 /// </summary>
 internal sealed class SimFile
 {
     private const int PageBytes = 4096;
     private const int PlacesMax = 64;
 
-    /// <summary>Shorter writes are not looked through for zeros.</summary>
+    /// <summary>The minimum size at which a write is checked for being all zeros.</summary>
     private const int ZeroCheckBytesMin = 256;
 
     private readonly List<Pending> _pending = [];
@@ -43,20 +43,20 @@ internal sealed class SimFile
 
     public long DurableLength { get; private set; }
 
-    /// <summary>Where the last writes went, oldest first.</summary>
+    /// <summary>The byte ranges of the most recent writes, oldest first.</summary>
     public IReadOnlyCollection<(long Offset, int Count)> LastPlaces => _places;
 
-    /// <summary>Where the newest write began that is wholly on the medium; null when none is.</summary>
+    /// <summary>The offset of the newest write that is completely durable; null if there is none.</summary>
     public long? NewestWhole { get; private set; }
 
     public bool HasPending => _pending.Count > 0;
 
-    /// <summary>What programs see is not all on the medium, and never will be.</summary>
+    /// <summary>Whether a failed sync has left visible data that will never become durable.</summary>
     public bool HasGhosts { get; private set; }
 
     public int Read(Span<byte> buffer, long offset) => Read(_seen, Length, buffer, offset);
 
-    /// <summary>Reads what is on the medium.</summary>
+    /// <summary>Reads the durable content.</summary>
     public int ReadDurable(Span<byte> buffer, long offset) => Read(_durable, DurableLength, buffer, offset);
 
     public void Write(ReadOnlySpan<byte> bytes, long offset)
@@ -82,7 +82,7 @@ internal sealed class SimFile
         _pending.Add(new Pending(length, 0, null, IsLength: true));
     }
 
-    /// <summary>Everything written is on the medium now.</summary>
+    /// <summary>Makes all pending writes durable.</summary>
     public void Sync()
     {
         foreach (var write in _pending)
@@ -94,8 +94,8 @@ internal sealed class SimFile
     }
 
     /// <summary>
-    /// A sync failed: the system gives up what was pending and calls it clean. Programs go on seeing it as long as the
-    /// machine runs; no later sync brings it to the medium, only another write does.
+    /// Simulates a failed sync, after which the operating system marks the dirty pages clean. The data stays visible
+    /// until a power loss, but no later sync makes it durable unless it is written again.
     /// </summary>
     public void FailSync()
     {
@@ -103,7 +103,9 @@ internal sealed class SimFile
         _pending.Clear();
     }
 
-    /// <summary>The power failed: some of what was pending is on the medium; nothing else is seen any more.</summary>
+    /// <summary>
+    /// Simulates a power loss: makes some pending writes durable, and discards all other unsynced data.
+    /// </summary>
     public void LosePower(in CrashStyle style, ChanceSource chance)
     {
         if (_pending.Count == 0 && !HasGhosts)
@@ -131,14 +133,14 @@ internal sealed class SimFile
         Length = DurableLength;
     }
 
-    /// <summary>Damages bytes on the medium, and what programs see of them.</summary>
+    /// <summary>Overwrites bytes in both the durable and the visible content.</summary>
     public void Damage(long offset, ReadOnlySpan<byte> bytes)
     {
         Put(ref _seen, offset, bytes, bytes.Length);
         Put(ref _durable, offset, bytes, bytes.Length);
     }
 
-    /// <summary>An equal file of what is on the medium.</summary>
+    /// <summary>Creates a new file from the durable content.</summary>
     public SimFile CopyDurable()
     {
         var copy = new SimFile { Length = DurableLength, DurableLength = DurableLength };
@@ -203,7 +205,7 @@ internal sealed class SimFile
         }
     }
 
-    /// <summary>What lies behind the end reads as zeros when the file grows again.</summary>
+    /// <summary>Clears the bytes beyond the new end, so that they read as zeros if the file grows again.</summary>
     private static void Cut(byte[]?[] pages, long before, long after)
     {
         for (var page = (int)(after / PageBytes); page < pages.Length && page * (long)PageBytes < before; page++)
@@ -263,7 +265,7 @@ internal sealed class SimFile
             NewestWhole = isWhole && write.Bytes is not null ? write.Offset : NewestWhole;
         }
 
-        // Garbage counts only where the file was extended over it.
+        // Discard garbage beyond the file's durable length.
         Cut(_durable, _durable.Length * (long)PageBytes, DurableLength);
     }
 

@@ -4,20 +4,20 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// All links: which are open in which direction, what happens to each frame, and the connections over them. Every
-/// ordered pair of nodes has one connection, dialled by the first to speak to the second, as the real transport has.
+/// Simulates the links between nodes, their connections, and the delay, loss and corruption of frames. As in the real
+/// transport, each direction has its own connection, which the sender dials.
 /// </summary>
 internal sealed class SimNetwork
 {
-    /// <summary>A node that is not connected tries again so often, as the real transport does (microseconds).</summary>
+    /// <summary>The initial back-off between connection attempts, in microseconds.</summary>
     private const long DialPauseMin = 20_000;
     private const long DialPauseMax = 1_000_000;
 
-    /// <summary>How long a silent connection stays open before its end is noticed.</summary>
+    /// <summary>The minimum time before a node notices that a silent connection is dead.</summary>
     private const long SilenceMin = 1_000_000;
     private const long SilenceMax = 8_000_000;
 
-    /// <summary>The longest tail of a delay; what follows on the same link waits behind it.</summary>
+    /// <summary>The cap on a heavy-tail delay. Later frames on the link wait behind the delayed one.</summary>
     private const long DelayMax = 5_000_000;
 
     private const long LateMin = 2_000_000;
@@ -63,10 +63,12 @@ internal sealed class SimNetwork
     /// <summary>Nodes whose clients are cut off.</summary>
     public bool[] ClientBlocked { get; }
 
-    /// <summary>How many nodes there are by now; the places above wait.</summary>
+    /// <summary>The number of node slots used so far. Higher slots are reserved for nodes that join later.</summary>
     public int InUse { get; set; }
 
-    /// <summary>Messages are lost, delayed and doubled as the settings say; else they only take their time.</summary>
+    /// <summary>
+    /// Whether the settings' random message loss, reordering, duplication and heavy-tail delays are active.
+    /// </summary>
     public bool HasNoise { get; set; } = true;
 
     public void Place(SimNode[] nodes) => _nodes = nodes;
@@ -82,8 +84,8 @@ internal sealed class SimNetwork
             return;
         }
 
-        // Both connections between the two need both directions; when their silence is noticed is a matter of chance,
-        // and sometimes it is not noticed at all (a half-open connection).
+        // Blocking one direction silences both connections between the nodes. They time out after a random delay, or
+        // sometimes stay half-open.
         if (link.Chance.Below(4) != 0)
         {
             var after = _world.Now + link.Chance.Between(SilenceMin, SilenceMax);
@@ -108,12 +110,12 @@ internal sealed class SimNetwork
         Array.Clear(ClientBlocked);
     }
 
-    /// <summary>Whether these two were connected at least once: each has the other's directory on record.</summary>
+    /// <summary>Whether two nodes have ever connected, and so have recorded each other's data directory.</summary>
     public bool HaveMet(int one, int other) => _haveMet[one, other] || _haveMet[other, one];
 
     public bool IsBlocked(int from, int to) => _links[from, to].Blocks > 0;
 
-    /// <summary>Frames take much longer on this link for a while.</summary>
+    /// <summary>Adds a random delay to the frames on a link, until the given time.</summary>
     public void Slow(int from, int to, long until, long extra)
     {
         _links[from, to].SlowUntil = until;
@@ -123,10 +125,10 @@ internal sealed class SimNetwork
     /// <summary>Adds a fixed delay to one direction, in microseconds.</summary>
     public void SetDistance(int from, int to, int distance) => _links[from, to].Distance = distance;
 
-    /// <summary>Some frames on this link arrive damaged for a while.</summary>
+    /// <summary>Corrupts some of the frames on a link, until the given time.</summary>
     public void Corrupt(int from, int to, long until) => _links[from, to].CorruptUntil = until;
 
-    /// <summary>The process begins to dial its peers.</summary>
+    /// <summary>Starts dialling each of the given peers that the process is not dialling yet.</summary>
     public void ProcessBegan(SimProcess process, PeerGate gate, IReadOnlyList<ulong> peers)
     {
         foreach (var peer in peers)
@@ -140,7 +142,7 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>Closes what is open between a process and a peer that it no longer talks to.</summary>
+    /// <summary>Closes both connections between a process and a former peer.</summary>
     public void Close(SimProcess process, int peer)
     {
         foreach (var (from, to) in new[] { (process.Place, peer), (peer, process.Place) })
@@ -153,7 +155,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>The process looks for the peer elsewhere from now on; what the peer dialled itself stays.</summary>
+    /// <summary>
+    /// Breaks the outgoing connection to a peer whose address has changed. The incoming connection stays open.
+    /// </summary>
     public void DialAnew(SimProcess process, int peer)
     {
         if (_links[process.Place, peer].Connection is { } connection && connection.Dialler == process)
@@ -162,7 +166,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>The process's connections break; its peers notice soon when they can hear that.</summary>
+    /// <summary>
+    /// Breaks the connections of a process that has ended. Peers notice quickly unless the link to them is blocked.
+    /// </summary>
     public void ProcessEnded(int place)
     {
         for (var other = 1; other < _nodes.Length + 1; other++)
@@ -188,7 +194,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>What a process says to a peer.</summary>
+    /// <summary>
+    /// Sends a frame to a peer. The frame is dropped if there is no connection or the link is blocked.
+    /// </summary>
     public void Send(SimProcess process, ulong peer, ReadOnlySpan<byte> frame)
     {
         var from = process.Place;
@@ -223,7 +231,7 @@ internal sealed class SimNetwork
         Carry(link, connection, bytes, process.Node.Speed.LinkExtra);
     }
 
-    /// <summary>The way of a client's request or answer; null when it is lost.</summary>
+    /// <summary>Draws the network delay of a client's request or response; null if the message is lost.</summary>
     public long? ClientDelay(int node)
     {
         if (ClientBlocked[node] || (HasNoise && _clientChance.Hits(_settings.DropPerMillion / 4)))
@@ -295,8 +303,10 @@ internal sealed class SimNetwork
         _world.At(at, new Delivery(this, connection, frame, isLate: false));
     }
 
-    /// <summary>Queues a frame behind the earlier ones. Its receiver notices each part, as on a real link.</summary>
-    /// <returns>When its last byte arrives.</returns>
+    /// <summary>
+    /// Queues a frame on a link of limited bandwidth. The receiver is notified of partial progress, as on a real link.
+    /// </summary>
+    /// <returns>The time at which the frame's last byte arrives.</returns>
     private long Transmit(Link link, Connection connection, int bytes, long delay)
     {
         if (_settings.LinkBytesPerSecond is not (> 0 and var rate))
@@ -333,7 +343,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>The checksum of the framing, or the decoder, refuses what is damaged; the connection closes.</summary>
+    /// <summary>
+    /// Simulates a corrupt frame, which the checksum or the decoder rejects. The connection then closes.
+    /// </summary>
     private void Damage(Link link, Connection connection, byte[] frame)
     {
         _world.Injected.Add("net.corrupted");
@@ -370,7 +382,7 @@ internal sealed class SimNetwork
         TellChange(to, from);
     }
 
-    /// <summary>Nothing passes any more; who dialled finds out soon, and dials again.</summary>
+    /// <summary>Marks a connection as dead, and schedules a reconnect by the node that dialled it.</summary>
     private void Cut(Connection connection, Link link)
     {
         if (!connection.IsDead)
@@ -380,7 +392,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>A node hears of a peer when both connections between them work, or no longer do.</summary>
+    /// <summary>
+    /// Notifies a node if a peer has become connected or disconnected. Connected means that both directions work.
+    /// </summary>
     private void TellChange(int node, int peer)
     {
         if (_nodes[node - 1].Process is not { IsOpen: true, IsAlive: true } process)
@@ -417,10 +431,10 @@ internal sealed class SimNetwork
         public bool IsToldUp;
     }
 
-    /// <summary>What one process dialled to speak to another.</summary>
+    /// <summary>A connection that one process has dialled to send frames to another.</summary>
     private sealed class Connection(Dial dial, SimProcess dialler, SimProcess listener)
     {
-        /// <summary>Sleeps as long as the connection works.</summary>
+        /// <summary>The reconnect event, which is not scheduled while the connection works.</summary>
         public Dial Dial => dial;
 
         public SimProcess Dialler => dialler;
@@ -451,8 +465,10 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>A frame arrives: at the process it was sent to, or, much later, at one that follows it.</summary>
-    /// <param name="frame">Null if only another part of it arrives.</param>
+    /// <summary>
+    /// Delivers a frame to the process it was sent to. A late duplicate may reach a restarted process instead.
+    /// </summary>
+    /// <param name="frame">The frame; null to report only that another part of a frame has arrived.</param>
     private sealed class Delivery(SimNetwork network, Connection connection, byte[]? frame, bool isLate) : SimEvent
     {
         public override void Run()
@@ -467,13 +483,13 @@ internal sealed class SimNetwork
             if (node.Directory != connection.ListenerDirectory
                 || connection.Dialler.Node.Directory != connection.DiallerDirectory)
             {
-                return; // A frame is for the data directory it was meant for, and from one that still is.
+                return; // The sender's or the receiver's data directory has been replaced.
             }
 
             var from = connection.Dialler.Place;
             if (isLate && (!network.HasNoise || network.IsBlocked(from, node.Place)))
             {
-                return; // Else heartbeats of a leader that is cut off or dead would put off every election.
+                return; // Otherwise old heartbeats of an isolated or dead leader would keep delaying elections.
             }
 
             if (node.PausedUntil > network._world.Now)
@@ -498,7 +514,9 @@ internal sealed class SimNetwork
         }
     }
 
-    /// <summary>Dials a peer until it is connected, and again when that ends, as long as the process lives.</summary>
+    /// <summary>
+    /// Dials a peer with back-off until it connects, and again after each disconnect while the process lives.
+    /// </summary>
     private sealed class Dial(SimNetwork network, SimProcess process, PeerGate gate, int peer) : ProcessEvent(process)
     {
         private long _pause = DialPauseMin;
@@ -533,7 +551,7 @@ internal sealed class SimNetwork
             }
 
             var node = network._nodes[peer - 1];
-            if (!node.IsAt(Process.Transport!.AddressOf(peer))) // Who dials has a transport.
+            if (!node.IsAt(Process.Transport!.AddressOf(peer))) // Execute has checked the transport.
             {
                 network._world.Injected.Add("net.peer.is.elsewhere");
                 return false;
@@ -545,7 +563,7 @@ internal sealed class SimNetwork
                 return false;
             }
 
-            // Either side may write what it learns to its disk, and end there.
+            // Either side may write to its disk during the handshake, which can trigger a planned crash.
             if (transport.Gate.Judge(gate.HelloTo((ulong)peer)) is not null || !listener.IsAlive
                 || gate.Judge(transport.Gate.HelloTo((ulong)from)) is not null || !Process.IsAlive)
             {

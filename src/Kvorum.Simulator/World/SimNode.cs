@@ -5,10 +5,10 @@ using Kvorum.Storage;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The nodes of a run, their network, and what else they need of the world around them.</summary>
+/// <summary>The nodes of a run and their shared environment: network, scheduler, settings and observers.</summary>
 internal sealed class SimSurroundings
 {
-    /// <param name="places">How many nodes there can be; the first voters are in use.</param>
+    /// <param name="places">The number of node slots. At first only the initial voters are in use.</param>
     public SimSurroundings(
         SimWorld world, SimSettings settings, List<WorldObserver> observers, Action<string, string> violate, int places)
     {
@@ -29,7 +29,7 @@ internal sealed class SimSurroundings
 
     public List<WorldObserver> Observers { get; }
 
-    /// <summary>A node ended in a way nothing accounts for.</summary>
+    /// <summary>Reports a violation, such as a node that stops without an injected cause.</summary>
     public Action<string, string> Violate { get; }
 }
 
@@ -60,7 +60,7 @@ internal sealed class SimNode
         Clock.Drift(place % 2 == 0 ? drift : -drift);
     }
 
-    /// <summary>From 1; its Raft id too.</summary>
+    /// <summary>The node's slot number, starting at 1, which is also its Raft id.</summary>
     public int Place { get; }
 
     public SimWorld World => _around.World;
@@ -71,32 +71,36 @@ internal sealed class SimNode
 
     public NodeSpeed Speed { get; }
 
-    /// <summary>The voters of the initial cluster; for a node that joins, those when it came.</summary>
+    /// <summary>The initial voters or, for a joining node, the voters at the time it joined.</summary>
     public IReadOnlyList<MemberAddress> Contacts { get; set; }
 
-    /// <summary>Where it listens for its peers; empty: where the settings of all say.</summary>
+    /// <summary>
+    /// The node's peer address; empty for the initial address, which all nodes know from their settings.
+    /// </summary>
     public string Address { get; set; } = "";
 
-    /// <summary>Where else it listens, when an operator made sure that it is found.</summary>
+    /// <summary>Accepts further addresses at which the node is reachable, once faults have been healed.</summary>
     public Func<string, bool>? IsAlsoAt { get; set; }
 
-    /// <summary>Else it waits for the day it is needed, or was removed and taken away.</summary>
+    /// <summary>
+    /// False for a spare machine that has not joined yet, and for a removed one that has been shut down.
+    /// </summary>
     public bool IsInUse { get; set; }
 
     /// <summary>The installed build supports only the initial cluster version.</summary>
     public bool IsOldBuild { get; set; }
 
-    /// <summary>It accepted an operator's request to finalize the upgrade.</summary>
+    /// <summary>Whether the node has accepted an operator's request to finalize the upgrade.</summary>
     public bool HasFinalized { get; set; }
 
-    /// <summary>It is running, on a directory that old builds cannot open.</summary>
+    /// <summary>Whether the node is running on a data directory that old builds cannot open.</summary>
     public bool IsFenced =>
         Process is { IsOpen: true } process && process.Kvorum.Versions.Required > ClusterVersion.Initial;
 
     /// <summary>Null while no process runs.</summary>
     public SimProcess? Process { get; private set; }
 
-    /// <summary>Nothing happens in the process before this moment; a past one ends a pause at once.</summary>
+    /// <summary>The time until which the process is paused. Setting a past time ends the pause immediately.</summary>
     public long PausedUntil
     {
         get => _pausedUntil;
@@ -107,14 +111,14 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>What would happen now, happens when the pause ends, whenever that is.</summary>
+    /// <summary>Defers an event until the current pause ends.</summary>
     public void Park(SimEvent happening) => _parked.Add(happening);
 
     private void EndPause()
     {
         if (_pausedUntil > World.Now)
         {
-            return; // It was made longer.
+            return; // The pause was extended.
         }
 
         foreach (var happening in _parked)
@@ -125,46 +129,53 @@ internal sealed class SimNode
         _parked.Clear();
     }
 
-    /// <summary>The disk failed an operation since the process started, so that its end is no surprise.</summary>
+    /// <summary>
+    /// Whether a disk operation has failed since the process started, in which case the node may stop itself.
+    /// </summary>
     public bool HasDiskFailed { get; set; }
 
-    /// <summary>Nobody starts it before this moment.</summary>
+    /// <summary>The time before which the supervisor does not restart the node.</summary>
     public long DownUntil { get; set; }
 
-    /// <summary>How long it stays down after a crash that is armed.</summary>
+    /// <summary>How long the node stays down after a crash that is triggered by a disk operation or a send.</summary>
     public long DownAfterCrash { get; set; }
 
-    /// <summary>Null when none is planned.</summary>
+    /// <summary>The planned kill before a sync; null if there is none.</summary>
     public PlannedKill? Kill { get; set; }
 
-    /// <summary>Its disk is not what the process believes: its end must be chosen with care.</summary>
+    /// <summary>
+    /// Whether the disk may have damage that the process has not noticed, so that a restart may lose data.
+    /// </summary>
     public bool IsPoisoned { get; set; }
 
-    /// <summary>A fault may take the end of its log away in a way that nobody can see.</summary>
+    /// <summary>Whether a fault may have dropped the log's tail undetectably.</summary>
     public bool IsTailInDoubt { get; set; }
 
-    /// <summary>The kind of such a fault, while its next start may find less than it had.</summary>
+    /// <summary>
+    /// The fault that may make the next start recover less data without noticing; null if there is none.
+    /// </summary>
     public FaultKind? UndetectedLoss { get; set; }
 
-    /// <summary>A new directory is for a node that joins: the initial cluster is not what it was.</summary>
+    /// <summary>Whether the wiped node must start as a joining node, because the initial voters have changed.</summary>
     public bool JoinsAnew { get; set; }
 
-    /// <summary>A fault destroyed something durable: refusing to start, or not voting, is right.</summary>
+    /// <summary>Whether a fault has destroyed durable data, so that the node may refuse to start or to vote.</summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>It refused to start because of what was destroyed, and said so.</summary>
+    /// <summary>The error with which the damaged node refused to start; null if it has not refused.</summary>
     public string? Refusal { get; private set; }
 
-    /// <summary>Its clients' requests reach it.</summary>
     public bool IsRunning => Process is not null;
 
-    /// <summary>Rises when the data directory is another one: what was sent to the one before is for nobody.</summary>
+    /// <summary>
+    /// Counts replacements of the data directory. Frames that were sent before a replacement are dropped.
+    /// </summary>
     public int Directory { get; set; }
 
-    /// <summary>Whether it is found by who dials this address.</summary>
+    /// <summary>Whether dialling this address reaches the node.</summary>
     public bool IsAt(string address) => address == Address || IsAlsoAt?.Invoke(address) == true;
 
-    /// <summary>Starts a process. Without effect while one runs, and while the machine is not in use.</summary>
+    /// <summary>Starts a process, unless one is running or the machine is not in use.</summary>
     public void Start()
     {
         if (Process is not null || !IsInUse)
@@ -187,7 +198,7 @@ internal sealed class SimNode
         }
         catch (Exception e) when (e is IOException or InvariantException)
         {
-            // A process that ended within its own start has been dealt with.
+            // If a planned crash ended the process during startup, it has already been cleaned up.
             if (Process == process)
             {
                 Ended(process, losesPower: false);
@@ -196,8 +207,8 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>The process is gone, without a word.</summary>
-    /// <param name="keeps">What the medium keeps of unsynced writes; null: the operating system lives on.</param>
+    /// <summary>Ends the process abruptly, optionally with a power loss.</summary>
+    /// <param name="keeps">Which unsynced writes survive the power loss; null if only the process crashes.</param>
     public void Crash(CrashKeeps? keeps)
     {
         if (Process is { } process)
@@ -211,7 +222,7 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>The planned end within an operation of the disk: the power fails.</summary>
+    /// <summary>Triggers the planned power loss during a disk operation.</summary>
     public void CrashHere()
     {
         World.Injected.Add("crash.disk.operation");
@@ -219,7 +230,7 @@ internal sealed class SimNode
         Crash((CrashKeeps)_around.Settings.CrashKeeps);
     }
 
-    /// <summary>A sync is about to begin: the planned kill may come first.</summary>
+    /// <summary>Kills the process if a kill is planned before this sync.</summary>
     public void BeforeSync(string path)
     {
         if (!IsPoisoned && Process is { IsOpen: true } && Kill?.StrikesAtSync(path) == true)
@@ -229,7 +240,9 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>The disk operation of a starting process at which the power fails; 0 for none.</summary>
+    /// <summary>
+    /// Consumes the power loss that is planned for this start. Returns the number of disk operations until then, or 0.
+    /// </summary>
     public int TakePowerLoss()
     {
         if (Kill is not { HasStruck: true } kill)
@@ -241,7 +254,7 @@ internal sealed class SimNode
         return IsPoisoned ? 0 : kill.RecoveryOperations;
     }
 
-    /// <summary>A planned end within an operation does not come any more.</summary>
+    /// <summary>Cancels any crash that is planned at a future disk operation or send.</summary>
     public void Disarm()
     {
         Kill = null;
@@ -252,7 +265,7 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>Stops as an operator would: everything closed in order.</summary>
+    /// <summary>Shuts the node down gracefully.</summary>
     public void StopInOrder()
     {
         if (Process is not { } process)
@@ -260,7 +273,7 @@ internal sealed class SimNode
             return;
         }
 
-        // Nothing in it waits: without a hand-over every part is done when the call returns.
+        // Without a leadership transfer to wait for, the shutdown completes synchronously.
         var stop = process.Kvorum.StopAsync(TimeSpan.Zero);
         if (!stop.IsCompleted)
         {
@@ -273,7 +286,7 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>The process stopped by itself.</summary>
+    /// <summary>Handles a process that stopped itself, which is a violation unless a disk fault explains it.</summary>
     public void StoppedByItself(SimProcess process, Exception? reason)
     {
         if (Process != process)
@@ -291,11 +304,14 @@ internal sealed class SimNode
         }
     }
 
-    /// <summary>The node answered with what is neither a result nor an expected failure.</summary>
+    /// <summary>Reports a request that failed with an unexpected exception.</summary>
     public void Unexpected(Exception? error) =>
         _around.Violate("node", $"node {Place} answered with an unexpected failure: {error}");
 
-    /// <summary>A log that a snapshot covers is mended within the start, and only its old files tell.</summary>
+    /// <summary>
+    /// Describes any damage that the process found at startup. A log covered by a snapshot is repaired during startup,
+    /// so only its quarantined files show the damage.
+    /// </summary>
     private string? DamageFoundBy(SimProcess process) => process.Kvorum.Status.Damage ?? process.Kvorum.Status.Mending
         ?? Disk.Names.Keys.FirstOrDefault(path => path.Contains("/wal.damaged/", StringComparison.Ordinal));
 
@@ -319,13 +335,13 @@ internal sealed class SimNode
         if (IsOldBuild && reason is DataDirectoryException { NeedsNewerBuild: true })
         {
             World.Injected.Add("upgrade.rollback.refused");
-            IsOldBuild = false; // The operator follows the message.
+            IsOldBuild = false; // The operator upgrades the node, as the error message advises.
             return;
         }
 
         if (HasDiskFailed)
         {
-            return; // For the moment: the disk may do better later.
+            return; // The disk error is temporary, so a later start may succeed.
         }
 
         if (IsDamaged && reason is IOException)

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// One life of a node: the shipped <see cref="KvorumNode"/> with its ports. When it ends, the object is left where it
-/// is: none of its workers runs again, its disk refuses everything, what it sends is dropped.
+/// One process of a node: the production <see cref="KvorumNode"/> with a simulated disk, network, executor and clock.
+/// After a crash it is abandoned: its workers never run again, its disk calls fail and its frames are dropped.
 /// </summary>
 internal sealed class SimProcess(SimNode node, SimSurroundings around) : ReplicaObserver
 {
@@ -26,17 +26,17 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
 
     public SimDiskHandle? DiskHandle { get; private set; }
 
-    /// <summary>The process ends when it has sent so many frames; 0: never.</summary>
+    /// <summary>The number of frames that the process sends before it crashes; 0 for never.</summary>
     public int FramesUntilCrash { get; set; }
 
-    /// <summary>Misuse before <see cref="Open"/> has returned.</summary>
+    /// <summary>The running node. Throws until <see cref="Open"/> has returned.</summary>
     public KvorumNode Kvorum => _kvorum ?? throw new InvalidOperationException("The process is starting.");
 
     public bool IsOpen => _kvorum is not null;
 
     public SimSettings Settings => around.Settings;
 
-    /// <summary>Null until the node has started it.</summary>
+    /// <summary>The transport; null until the node has started it.</summary>
     public SimTransport? Transport { get; set; }
 
     /// <summary>The replica; null until it has recovered.</summary>
@@ -69,10 +69,12 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         _requests.Clear();
     }
 
-    /// <summary>A client waits for what this process will answer.</summary>
+    /// <summary>Registers a client request that is waiting for its response.</summary>
     public void Add(SimRequest request) => _requests.Add(request);
 
-    /// <summary>After each piece of work: answers that are there now go out, and the node may have stopped.</summary>
+    /// <summary>
+    /// Sends completed responses, and checks whether the node has stopped itself. Called after each event.
+    /// </summary>
     public void AfterWork()
     {
         if (!IsAlive || _kvorum is null)
@@ -98,7 +100,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
     {
         Raft = raft;
         State = (recovered.Applied, 0);
-        var isLate = _kvorum is not null; // Else it found its log whole, or not to be mended.
+        var isLate = _kvorum is not null; // The replica starts after Open only if peers were asked to repair its log.
         foreach (var observer in around.Observers)
         {
             if (isLate)

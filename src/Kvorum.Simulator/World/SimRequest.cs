@@ -4,15 +4,15 @@ using Kvorum.Node;
 
 namespace Kvorum.Simulator;
 
-/// <summary>What came back from one attempt at one node.</summary>
-/// <param name="Outcome">As failover sees it.</param>
-/// <param name="Command">Set when a command was answered.</param>
-/// <param name="Range">Set when a query was answered.</param>
-/// <param name="Lease">What there is of the lease that was asked for; null for nothing.</param>
+/// <summary>The result of one attempt at one node.</summary>
+/// <param name="Outcome">The outcome as classified for failover.</param>
+/// <param name="Command">A command's result, if any.</param>
+/// <param name="Range">A query's result, if any.</param>
+/// <param name="Lease">The queried lease; null if none was queried or found.</param>
 internal readonly record struct SimAnswer(
     AttemptOutcome Outcome, CommandResult? Command, RangeResult? Range, LeaseView? Lease = null);
 
-/// <summary>A request under way between a client and a process, as a front end would hold it.</summary>
+/// <summary>A client request in flight at a process. It stands in for the server's API layer.</summary>
 internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
 {
     private Task<CommandResult>? _command;
@@ -20,15 +20,15 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
     private Task<LeaseView?>? _lease;
     private long _leaseWanted;
 
-    /// <summary>Calls the node; an answer that is there at once goes out at once.</summary>
-    /// <param name="lease">Not 0: the query only confirms that the node is up to date; then this is asked for.</param>
+    /// <summary>Passes the request to the node, and responds immediately if it completes synchronously.</summary>
+    /// <param name="lease">The lease to look up, or 0. With a lease, the query serves only as a read barrier.</param>
     public void Begin(Command? command, RangeQuery? query, long lease, bool isLocal, TimeSpan limit)
     {
         _leaseWanted = lease;
         if ((Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
             || (isLocal && command is null && process.Kvorum.IsOutdated))
         {
-            // The node would wait on other threads: for the version, or for the state that it had before a restart.
+            // Refuse, because the node would wait on real threads for the cluster version or for its pre-restart state.
             answer(new SimAnswer(AttemptOutcome.NoEffect, null, null));
             return;
         }
@@ -57,10 +57,12 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
         }
     }
 
-    /// <summary>The connection to the client breaks with the process.</summary>
+    /// <summary>Reports an unknown outcome to the client, because the process has ended.</summary>
     public void Broken() => answer(new SimAnswer(AttemptOutcome.Unknown, null, null));
 
-    /// <summary>Whether the node has answered; the answer then goes to the client.</summary>
+    /// <summary>
+    /// Sends the response to the client if the node has produced it, and returns whether the request is finished.
+    /// </summary>
     public bool TryAnswer()
     {
         var task = (Task?)_lease ?? (Task?)_command ?? _range;
@@ -73,13 +75,13 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
         {
             if (_leaseWanted != 0 && _lease is null)
             {
-                // What the node's own method does, but for the threads on which that goes on.
+                // Mirrors the node's own lease query, which would continue on other threads.
                 _lease = process.Kvorum.AskApplierAsync(
                     machine => machine.FindLease(_leaseWanted, withKeys: true), CancellationToken.None);
                 return TryAnswer();
             }
 
-            // Completed: reading the result neither waits nor runs anything.
+            // The task has completed, so GetResult does not block.
             answer(new SimAnswer(
                 AttemptOutcome.Answered,
                 _command is { } command ? command.GetAwaiter().GetResult() : null,

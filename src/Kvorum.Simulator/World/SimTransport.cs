@@ -2,7 +2,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The port <see cref="ITransport"/> of one process.</summary>
+/// <summary>One process's <see cref="ITransport"/> on the simulated network.</summary>
 internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITransport
 {
     private PeerGate? _gate;
@@ -13,14 +13,16 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
 
     public bool IsStopped { get; private set; }
 
-    /// <summary>Peers that somebody dials already.</summary>
+    /// <summary>The peers for which a dial loop is already running.</summary>
     public HashSet<int> Dialled { get; } = [];
 
     private IReadOnlyList<ulong> Contacts => [.. process.Node.Contacts.Select(contact => contact.Node)];
 
     public bool IsPeer(int place) => _peers is null || _peers.Contains((ulong)place);
 
-    /// <summary>Where this process looks for a peer: as it was told last, else as its settings say.</summary>
+    /// <summary>
+    /// The address that this process dials for a peer: from the latest membership, or else from its settings.
+    /// </summary>
     public string AddressOf(int place) => _addresses.TryGetValue(place, out var told)
         ? told
         : process.Node.Contacts.FirstOrDefault(contact => contact.Node == (ulong)place)?.PeerUrl ?? "";
@@ -47,7 +49,7 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
 
     public void Reset(ulong peer)
     {
-        // Nothing can be relied on: what is on its way here comes late, or twice, or not.
+        // Nothing to do: callers must already tolerate frames that are late, duplicated or lost.
     }
 
     public void Start(PeerGate gate)
@@ -81,7 +83,9 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Who has no address in the list is where the settings say.</summary>
+    /// <summary>
+    /// Updates the peers' addresses, and redials those that changed. An empty address falls back to the settings.
+    /// </summary>
     private void Follow(IReadOnlyList<MemberAddress> peers)
     {
         foreach (var gone in _addresses.Keys.Where(place => !IsPeer(place)).ToArray())

@@ -3,19 +3,19 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Something that happens at a moment of virtual time.</summary>
+/// <summary>An event that is scheduled in virtual time.</summary>
 internal abstract class SimEvent
 {
     public abstract void Run();
 }
 
-/// <summary>An event that only calls something.</summary>
+/// <summary>An event that invokes a delegate.</summary>
 internal sealed class CallEvent(Action call) : SimEvent
 {
     public override void Run() => call();
 }
 
-/// <summary>What a line of the trace, and a link of the trace hash, is about. Stable numbers.</summary>
+/// <summary>The kinds of traced events. The values feed the trace hash, so they must stay stable.</summary>
 internal enum TraceKind : byte
 {
     Turn = 1,
@@ -40,8 +40,8 @@ internal enum TraceKind : byte
 }
 
 /// <summary>
-/// The only scheduler: events in order of (time, sequence), on the thread that calls <see cref="RunNext"/>, in virtual
-/// microseconds. Idle time costs nothing.
+/// The discrete-event scheduler. It runs events in order of virtual time, then of creation, on the thread that calls
+/// <see cref="RunNext"/>. Idle time is skipped.
 /// </summary>
 internal sealed class SimWorld(ulong seed, Action<string>? trace)
 {
@@ -61,13 +61,13 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
 
     public ulong TraceHash => _hash;
 
-    /// <summary>How often what was done to the cluster, by name.</summary>
+    /// <summary>Counts the injected faults by name.</summary>
     public SimCounters Injected { get; } = new();
 
     /// <summary>When the next event is due; <see cref="long.MaxValue"/> when there is none.</summary>
     public long NextAt => _count == 0 ? long.MaxValue : _heap[0].Time;
 
-    /// <summary>Lets an event happen at a moment that is not past.</summary>
+    /// <summary>Schedules an event. A time in the past is treated as now.</summary>
     public void At(long time, SimEvent happening)
     {
         if (_count == _heap.Length)
@@ -110,10 +110,10 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
         next.Event.Run();
     }
 
-    /// <summary>Time passes without an event.</summary>
+    /// <summary>Advances virtual time without running events.</summary>
     public void SkipTo(long time) => Now = Math.Max(Now, time);
 
-    /// <summary>A link in the chain of the trace hash, and a line of the trace when one is wanted.</summary>
+    /// <summary>Adds an event to the trace hash, and to the text trace if that is enabled.</summary>
     public void Trace(TraceKind kind, int node, ulong first, ulong second = 0, ulong third = 0)
     {
         var hash = _hash;
@@ -129,7 +129,7 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
         }
     }
 
-    /// <summary>A line of the trace that is not in the hash.</summary>
+    /// <summary>Writes a line to the text trace without affecting the trace hash.</summary>
     public void Say(string line) => trace?.Invoke($"{Now,12} {line}");
 
     private void Sink(in Slot slot)
@@ -171,7 +171,7 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
     }
 }
 
-/// <summary>Counts by name, in the order of names.</summary>
+/// <summary>Named counters, which are reported in name order.</summary>
 internal sealed class SimCounters
 {
     private readonly Dictionary<string, long> _counts = new(StringComparer.Ordinal);

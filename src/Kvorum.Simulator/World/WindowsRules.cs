@@ -6,7 +6,7 @@ namespace Kvorum.Simulator;
 /// A disk with the strictest rules that Windows has, those of network shares and of NTFS before 2019. A file that is
 /// open cannot be replaced. When it is deleted, its name stays until it is closed, and cannot be used.
 /// </summary>
-/// <remarks>One process's view: its end closes its files.</remarks>
+/// <remarks>Each process has its own instance, because its files close when it ends.</remarks>
 internal sealed class WindowsRules(IDisk disk) : IDisk
 {
     private readonly List<OpenFile> _open = [];
@@ -74,13 +74,13 @@ internal sealed class WindowsRules(IDisk disk) : IDisk
         }
         catch (IOException)
         {
-            // Closing reports nothing; the file stays.
+            // Closing a file reports no errors, so the file just stays undeleted.
         }
     }
 
     private sealed class OpenFile(WindowsRules rules, IDiskFile file) : IDiskFile
     {
-        /// <summary>Follows renames.</summary>
+        /// <summary>The file's current path, which changes when it is renamed.</summary>
         public string Name { get; set; } = Plain(file.Path);
 
         public string Path => file.Path;

@@ -3,33 +3,36 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The parts of a run, in their order.</summary>
+/// <summary>The phases of a run, in order.</summary>
 internal enum SimPhase
 {
-    /// <summary>Faults strike; nothing wrong may ever be answered.</summary>
+    /// <summary>Faults are injected, and every response must be correct.</summary>
     Safety = 0,
 
-    /// <summary>A majority is whole again, the rest stays broken: it must serve.</summary>
+    /// <summary>Only a majority is healed, and it must serve requests.</summary>
     Liveness = 1,
 
-    /// <summary>Everything is whole again: all replicas must become equal.</summary>
+    /// <summary>All nodes are healed, and their replicas must converge.</summary>
     Convergence = 2,
 
-    /// <summary>All nodes lost power at once: what was acknowledged must be there.</summary>
+    /// <summary>All nodes lose power at once, and acknowledged writes must survive.</summary>
     Restart = 3,
 
     Ended = 4,
 }
 
 /// <summary>
-/// Sees everything that happens in a world: base of the invariants and of the marks. Nodes are named by their place in
-/// the cluster, from 1. Calls come in the order of events; an observer changes nothing, and copies what it keeps.
+/// The base class of invariant checks and coverage counters, notified of simulation events in order. Nodes are
+/// identified by slot number, starting at 1. An observer must not modify its arguments, and must copy data that it
+/// keeps.
 /// </summary>
 internal abstract class WorldObserver
 {
     private Action<string, string>? _violate;
 
-    /// <summary>Whether <see cref="FrameSent"/> is wanted: frames are decoded only then.</summary>
+    /// <summary>
+    /// Whether the observer needs <see cref="FrameSent"/>. Frames are decoded only if some observer does.
+    /// </summary>
     public virtual bool SeesFrames => false;
 
     /// <summary>Virtual time in microseconds.</summary>
@@ -43,82 +46,86 @@ internal abstract class WorldObserver
         _violate = violate;
     }
 
-    /// <summary>A node's process has recovered from its disk.</summary>
+    /// <summary>Called when a node's process has recovered from its disk.</summary>
     public virtual void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
     }
 
-    /// <summary>A write waits for the log's window, or for room in the state.</summary>
+    /// <summary>Called when a write has to wait for the log's window or for storage space.</summary>
     public virtual void WriteWaits(Node.LoadResource resource)
     {
     }
 
-    /// <summary>A write was refused before it reached the log.</summary>
+    /// <summary>Called when a write is refused before it reaches the log.</summary>
     public virtual void WriteRefused(CommandStatus status)
     {
     }
 
-    /// <summary>A node acknowledges a committed renewal that it has not applied.</summary>
+    /// <summary>Called when a node acknowledges a committed renewal that it has not applied yet.</summary>
     public virtual void RenewalAnswered(LogIndex index, long ttlSeconds)
     {
     }
 
-    /// <summary>A damaged log was mended before the node's replica started, or was given up.</summary>
-    /// <param name="mayVote">False when it was given up, or had given up its vote before.</param>
+    /// <summary>
+    /// Called before a replica starts, when the repair of its log from peers has succeeded or been abandoned.
+    /// </summary>
+    /// <param name="mayVote">False if the repair was abandoned, or if the node had already stopped voting.</param>
     public virtual void Mended(int node, bool mayVote)
     {
     }
 
-    /// <summary>What a node's replica wrote is durable up to a write; nothing was sent for it yet.</summary>
+    /// <summary>
+    /// Called when a replica's writes up to <paramref name="last"/> are durable, before dependent messages are sent.
+    /// </summary>
     public virtual void Synced(int node, WriteId last)
     {
     }
 
-    /// <summary>A replica stepped; none of the effects is carried out yet. After every single step.</summary>
+    /// <summary>Called after every Raft step, before its effects are executed.</summary>
     public virtual void Stepped(int node, RaftNode raft, Input input, Effects effects)
     {
     }
 
-    /// <summary>A batch was applied; no client has been answered yet.</summary>
+    /// <summary>Called after a batch is applied, before clients get their responses.</summary>
     public virtual void Applied(
         int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash)
     {
     }
 
-    /// <summary>A snapshot of the leader replaced the node's state.</summary>
+    /// <summary>Called when a snapshot from the leader has replaced the node's state.</summary>
     public virtual void Restored(int node, SnapshotDescriptor snapshot, ulong stateHash)
     {
     }
 
-    /// <summary>A node gave a message to the network; only with <see cref="SeesFrames"/>.</summary>
+    /// <summary>Called when a node sends a message. Requires <see cref="SeesFrames"/>.</summary>
     public virtual void FrameSent(int from, int to, Message message, ReadOnlyMemory<byte> frame)
     {
     }
 
-    /// <summary>The node's process ended: by a fault, by request, or by itself.</summary>
-    /// <param name="losesPower">What was not synced may be lost; else only memory is.</param>
+    /// <summary>Called when a node's process ends, for any reason.</summary>
+    /// <param name="losesPower">Whether unsynced writes may be lost, in addition to the process's memory.</param>
     public virtual void Stopped(int node, bool losesPower)
     {
     }
 
-    /// <summary>A planned fault begins to act.</summary>
+    /// <summary>Called when a planned fault is injected.</summary>
     public virtual void Struck(Fault fault)
     {
     }
 
-    /// <summary>A fault beyond tolerance is destroying what this node holds, now.</summary>
+    /// <summary>Called just before a fault beyond the cluster's tolerance destroys this node's data.</summary>
     public virtual void Lost(int node, Fault fault)
     {
     }
 
-    /// <summary>A frame was lost because a fault blocks the link.</summary>
+    /// <summary>Called when a frame is dropped on a blocked link.</summary>
     public virtual void Blocked(int from, int to)
     {
     }
 
-    /// <summary>This node stays cut off from the majority that is whole again.</summary>
-    /// <param name="isMute">The majority does not hear it.</param>
-    /// <param name="isDeaf">It does not hear the majority.</param>
+    /// <summary>Called for a node that stays faulty when a majority is healed.</summary>
+    /// <param name="isMute">Whether messages from the node to the majority are blocked.</param>
+    /// <param name="isDeaf">Whether messages from the majority to the node are blocked.</param>
     public virtual void LeftBroken(int node, IReadOnlyList<int> majority, bool isMute, bool isDeaf)
     {
     }
@@ -127,11 +134,11 @@ internal abstract class WorldObserver
     {
     }
 
-    /// <summary>A client's operation ended.</summary>
+    /// <summary>Called when a client's operation ends.</summary>
     public virtual void Answered(Operation operation)
     {
     }
 
-    /// <summary>The first report ends the run.</summary>
+    /// <summary>Reports a violation. The first one ends the run.</summary>
     protected void Report(string rule, string explanation) => _violate?.Invoke(rule, explanation);
 }
