@@ -27,7 +27,9 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli;
 
-/// <summary>How every command is parsed, helped, run and ended.</summary>
+/// <summary>
+/// Builds the command tree, runs the chosen command, and maps its exceptions to messages and exit codes.
+/// </summary>
 internal static class CommandLine
 {
     public static RootCommand Root() => new("Kvorum: a distributed, linearizable key-value store on Raft.")
@@ -104,7 +106,7 @@ internal static class CommandLine
         Action<string> report = isJson ? message => JsonFailure.Write(message, []) : Report;
         UseHelpPage(root);
 
-        // The commands watch signals themselves: serve and up need longer than a fixed time to stop well.
+        // Commands handle signals themselves, because a graceful shutdown of serve or up has no fixed time limit.
         var invocation = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
         try
         {
@@ -132,7 +134,7 @@ internal static class CommandLine
             report($"I/O error: {e.Message}");
             return ExitCode.Failed;
         }
-#pragma warning disable CA1031 // The outermost edge: whatever comes here is a bug, and has a code of its own.
+#pragma warning disable CA1031 // Top-level handler: any exception here is a bug, which has its own exit code.
         catch (Exception e)
 #pragma warning restore CA1031
         {
@@ -141,7 +143,7 @@ internal static class CommandLine
         }
     }
 
-    /// <summary>Adds the names that the shell has for a command.</summary>
+    /// <summary>Adds the aliases that a command also has in 'kvorum shell'.</summary>
     private static Command Also(Command command, params string[] aliases)
     {
         Array.ForEach(aliases, command.Aliases.Add);
@@ -169,7 +171,9 @@ internal static class CommandLine
         return command;
     }
 
-    /// <summary>Messages repeat what was typed, where an invisible character is often the cause.</summary>
+    /// <summary>
+    /// Prints an error with invisible characters escaped, because one in the quoted input is often the cause.
+    /// </summary>
     private static void Report(string message)
     {
         foreach (var line in message.Split(Environment.NewLine))
@@ -182,7 +186,7 @@ internal static class CommandLine
     {
         var help = root.Options.OfType<HelpOption>().Single();
         help.Action = new HelpPage();
-        help.Aliases.Remove("/h"); // They would be good keys.
+        help.Aliases.Remove("/h"); // These aliases could be keys.
         help.Aliases.Remove("/?");
         help.Aliases.Remove("-?");
     }

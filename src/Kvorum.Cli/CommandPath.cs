@@ -15,7 +15,10 @@ internal static class CommandPath
     public static Command? Child(this Command parent, string word) =>
         parent.Subcommands.FirstOrDefault(child => child.Name == word || child.Aliases.Contains(word));
 
-    /// <summary>True for '--debug status', which must not start a node, and false for '--name status'.</summary>
+    /// <summary>
+    /// Whether a command name follows leading flags: true for '--debug status', which must not start a node, and false
+    /// for '--name status'.
+    /// </summary>
     public static bool FollowsFlags(Command root, string[] args) => args is [['-', ..], ..]
         && args.Zip(args.Skip(1)).Any(pair => root.Child(pair.Second) is not null
             && (!pair.First.StartsWith('-') || pair.First.Contains('=', StringComparison.Ordinal)

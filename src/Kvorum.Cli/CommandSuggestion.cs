@@ -7,7 +7,9 @@ namespace Kvorum.Cli;
 /// <summary>Says which command a typo, or a command of another tool, probably means.</summary>
 internal static class CommandSuggestion
 {
-    /// <summary>Words after which other tools put a verb that stands alone here, as in 'consul kv get'.</summary>
+    /// <summary>
+    /// Command groups of other tools whose verbs are top-level commands in Kvorum, such as 'kv' in 'consul kv get'.
+    /// </summary>
     private static readonly string[] ForeignGroups =
         ["kv", "key", "endpoint", "cluster", "compose", "operator", "raft", "etcdctl"];
 

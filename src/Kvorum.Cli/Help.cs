@@ -14,7 +14,9 @@ internal static partial class Help
           3  key, lease or quota not found
         """;
 
-    /// <summary>Each works as written on a cluster of 'kvorum up'. An indented line continues the one above.</summary>
+    /// <summary>
+    /// The examples for --help, which work on a cluster from 'kvorum up'. An indented line continues the previous one.
+    /// </summary>
     private const string Examples = """
         kvorum up  # three nodes on this machine, in ./kvorum-data
         kvorum up --nodes 5 --port 3379 --data-dir /tmp/five
@@ -217,7 +219,7 @@ internal static partial class Help
 
     public static string UsageOf(Command command) => PathOf(command) + ArgumentsOf(command);
 
-    /// <summary>Such as " NAME [COMMAND...]".</summary>
+    /// <summary>Formats a command's arguments for its usage line, such as " NAME [COMMAND...]".</summary>
     public static string ArgumentsOf(Command command) => string.Concat(
         from argument in command.Arguments
         let name = argument.Arity.MaximumNumberOfValues > 1 ? $"{argument.Name}..." : argument.Name

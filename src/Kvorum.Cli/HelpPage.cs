@@ -5,8 +5,8 @@ using System.CommandLine.Invocation;
 namespace Kvorum.Cli;
 
 /// <summary>
-/// Prints --help. The library's layout is not public: it cannot group commands, sorts aliases before names, and lists
-/// optional arguments as required.
+/// Prints --help. System.CommandLine's own layout cannot be customized: it does not group commands, sorts aliases
+/// before names, and lists optional arguments as required.
 /// </summary>
 internal sealed class HelpPage : SynchronousCommandLineAction
 {
@@ -143,7 +143,7 @@ internal sealed class HelpPage : SynchronousCommandLineAction
     private static string[] Section(string title, IEnumerable<string> lines) =>
         lines.ToArray() is [_, ..] body ? ["", $"{title}:", .. body] : [];
 
-    /// <summary>Two columns; a long term has a line of its own.</summary>
+    /// <summary>Formats rows as two columns. A term that is too long gets its own line.</summary>
     private static IEnumerable<string> Table((string Term, string? Text)[] rows)
     {
         var width = rows.Select(row => Math.Min(row.Term.Length, TermWidthMax)).DefaultIfEmpty().Max();

@@ -5,12 +5,14 @@ using Kvorum.Commands.Serve;
 namespace Kvorum.Cli;
 
 /// <summary>
-/// The native runtime silently ignores a setting such as DOTNET_GCHeapHardLimit=0xC000000, which the ordinary runtime
-/// accepts: it reads hexadecimal digits without a prefix only. A node would then outgrow its memory limit.
+/// Makes GC settings with a 0x prefix, such as DOTNET_GCHeapHardLimit=0xC000000, work under Native AOT. Unlike the
+/// regular runtime, it silently ignores them, so a node would outgrow its memory limit.
 /// </summary>
 internal static partial class RuntimeSettings
 {
-    /// <summary>Replaces this process with itself, without the prefixes. Returns if there are none.</summary>
+    /// <summary>
+    /// Re-executes this program with the 0x prefixes removed from DOTNET_GC variables. Returns if none has a prefix.
+    /// </summary>
     public static void RestartIfIgnored(string[] args)
     {
         if (RuntimeFeature.IsDynamicCodeSupported || OperatingSystem.IsWindows()

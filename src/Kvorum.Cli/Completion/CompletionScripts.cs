@@ -1,9 +1,8 @@
 namespace Kvorum.Cli.Completion;
 
 /// <summary>
-/// What makes a shell complete the commands and options of this program. Each script hands the line as typed to the
-/// program's own <c>[suggest]</c> directive, so that it fits whatever version is installed. Where nothing is suggested,
-/// names of files are.
+/// The shell completion scripts. Each passes the typed line to the program's <c>[suggest]</c> directive, so it works
+/// with any installed version. Without suggestions, the shell completes file names.
 /// </summary>
 internal static class CompletionScripts
 {

@@ -5,9 +5,7 @@ namespace Kvorum.Harness.Bench;
 /// <summary>A target whose callers are asynchronous methods, each with one call in flight.</summary>
 internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
 {
-    /// <summary>
-    /// A caller whose call failed waits this long, as a client would, instead of asking again at once.
-    /// </summary>
+    /// <summary>The back-off after a failed call, as a real client would use.</summary>
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
 
     public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings settings, int clients, Stage stage)
@@ -18,11 +16,11 @@ internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
         return (Task.WhenAll(callers), tallies);
     }
 
-    /// <summary>One call; completes when it is acknowledged or answered, and throws when it fails.</summary>
-    /// <param name="operation">Neither fill, mixed nor watch.</param>
+    /// <summary>Makes one call. Completes on its response, and throws if it fails.</summary>
+    /// <param name="operation">The operation, which is never Fill, Mixed or Watch.</param>
     protected abstract ValueTask CallAsync(LoadOperation operation, int caller, int key);
 
-    /// <summary>One caller: the next call begins when the last one ended.</summary>
+    /// <summary>Runs one closed-loop caller, which starts each call when the previous one ends.</summary>
     private async Task CallAsync(LoadOperation operation, int caller, Stage stage, Tally tally)
     {
         var chance = new Chance(caller);

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>'kvorum bench': how fast this machine runs three nodes, or how fast a running cluster answers.</summary>
+/// <summary>
+/// 'kvorum bench': measures the throughput and latency of three in-process nodes or of a running cluster.
+/// </summary>
 internal static class BenchCommand
 {
     private const int StartUpKeys = 1_000_000;

@@ -138,7 +138,7 @@ internal sealed class BenchOptions
 
     public string Format(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
-    /// <summary>The cluster is to be loaded over HTTP/1.1 instead of gRPC.</summary>
+    /// <summary>Whether the load uses HTTP/1.1 instead of gRPC.</summary>
     public bool IsRest(ParseResult parsed) => parsed.GetRequiredValue(_protocol) == RestProtocol;
 
     public string Directory(ParseResult parsed) => PathArgument.Read("--data-dir", parsed.GetRequiredValue(_directory));
@@ -147,7 +147,7 @@ internal sealed class BenchOptions
 
     public NetworkCredential? Login(ParseResult parsed) => _login.Read(parsed);
 
-    /// <summary>Null when no running cluster was named.</summary>
+    /// <summary>The URLs from --endpoints; null if the option is absent.</summary>
     public IReadOnlyList<Uri>? Endpoints(ParseResult parsed)
     {
         if (parsed.GetValue(_endpoints) is not { } text)
@@ -165,7 +165,7 @@ internal sealed class BenchOptions
         }
     }
 
-    /// <summary>Null when --start-up was not given.</summary>
+    /// <summary>The number of keys for --start-up; null if the option is absent.</summary>
     public int? StartUpKeys(ParseResult parsed, int withoutNumber) => parsed.GetResult(_startUp) is null
         ? null
         : parsed.GetValue(_startUp) is { } text ? Number("--start-up", text, BenchSettings.KeysMax) : withoutNumber;

@@ -5,12 +5,12 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Prints measurements: a table while they come, or one JSON document at the end.</summary>
+/// <summary>Collects benchmark results, and prints them as tables or as one JSON document.</summary>
 internal sealed class BenchOutput(string format, string where)
 {
     private const int BarMax = 50;
 
-    /// <summary>What a load is measured by; a column that has nothing to say in any row is left out.</summary>
+    /// <summary>The columns of the result table. A column without any values is omitted.</summary>
     private static readonly (string Heading, Func<LoadReport, string?> Cell)[] Columns =
     [
         ("OP", report => NameOf(report.Operation)),
@@ -50,7 +50,7 @@ internal sealed class BenchOutput(string format, string where)
         }
     }
 
-    /// <summary>What is under way, for whoever waits; not a part of the result.</summary>
+    /// <summary>Writes a progress message to stderr, apart from the results.</summary>
     public static void Progress(string text) => Console.Error.WriteLine(text);
 
     public void Add(LoadReport report) => _reports.Add(report);
@@ -129,7 +129,7 @@ internal sealed class BenchOutput(string format, string where)
         ]);
     }
 
-    /// <summary>Right-aligned columns; figures are compared from below, and a line must not be folded.</summary>
+    /// <summary>Prints right-aligned columns without wrapping, so that numbers are easy to compare.</summary>
     private static void PrintAligned(IReadOnlyList<string[]> rows)
     {
         var widths = Enumerable.Range(0, rows[0].Length).Select(i => rows.Max(row => row[i].Length)).ToArray();

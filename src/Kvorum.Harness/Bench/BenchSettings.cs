@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Bench;
 
-/// <summary>What the callers do.</summary>
+/// <summary>The kind of request that a benchmark sends.</summary>
 internal enum LoadOperation
 {
     Put = 0,
@@ -8,7 +8,7 @@ internal enum LoadOperation
     /// <summary>Reads one key, linearizably.</summary>
     Range = 1,
 
-    /// <summary>Reads what the asked node has.</summary>
+    /// <summary>Reads from the contacted node's local, possibly stale state.</summary>
     RangeLocal = 2,
 
     /// <summary>Writes a key if it exists, else reads it.</summary>
@@ -24,8 +24,8 @@ internal enum LoadOperation
     Fill = 6,
 }
 
-/// <summary>What 'kvorum bench' was asked for.</summary>
-/// <param name="Clients">Numbers of callers that wait at the same time; one measurement each.</param>
+/// <summary>The options of 'kvorum bench'.</summary>
+/// <param name="Clients">The numbers of concurrent callers, with one measurement for each.</param>
 /// <param name="Seconds">Length of one measurement, after a warm-up.</param>
 /// <param name="Keys">How many different keys the callers choose from.</param>
 internal sealed record BenchSettings(
@@ -45,28 +45,30 @@ internal sealed record BenchSettings(
 
     public const int TotalMax = 1_000_000_000;
 
-    /// <summary>Measure this many calls, from the first one on, instead of a time; null: a time.</summary>
+    /// <summary>The number of calls to measure, without a warm-up; null to measure for a fixed time.</summary>
     public int? Total { get; init; }
 
-    /// <summary>All callers go to the leader; otherwise they are spread over the nodes.</summary>
+    /// <summary>Whether all callers use the leader, instead of being spread over the nodes.</summary>
     public bool ViaLeader { get; init; }
 
-    /// <summary>Over how many connections the callers are spread; null: chosen by the number of callers.</summary>
+    /// <summary>
+    /// The number of connections that the callers share; null to derive it from the number of callers.
+    /// </summary>
     public int? Connections { get; init; }
 
-    /// <summary>Processes whose processor time counts as the servers'.</summary>
+    /// <summary>The ids of the server processes whose CPU time is measured.</summary>
     public IReadOnlyList<int> Pids { get; init; } = [];
 
-    /// <summary>The keys are there already, from an earlier run.</summary>
+    /// <summary>Whether the keys already exist from an earlier run.</summary>
     public bool IsFilled { get; init; }
 
     /// <summary>How many keys a range reads, from the chosen one on.</summary>
     public int RangeKeys { get; init; } = 1;
 
-    /// <summary>All keys, and what ends the last range.</summary>
+    /// <summary>The number of key names to generate, including those that serve only as range ends.</summary>
     public int KeysNamed => Keys + RangeKeys;
 
-    /// <summary>Until code is compiled and sockets have grown; not measured.</summary>
+    /// <summary>The unmeasured time at the start, in which code is JIT-compiled and socket buffers grow.</summary>
     public TimeSpan WarmUp { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>How long a single call may take before it counts as failed.</summary>

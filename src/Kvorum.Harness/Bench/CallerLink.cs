@@ -7,9 +7,7 @@ namespace Kvorum.Harness.Bench;
 /// <summary>One connection with its callers; each has one call in flight.</summary>
 internal sealed class CallerLink : GrpcLink
 {
-    /// <summary>
-    /// A caller whose call failed waits this long, as a client would, instead of asking again at once.
-    /// </summary>
+    /// <summary>The back-off after a failed call, as a real client would use.</summary>
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
 
     private readonly EtcdCaller[] _callers;

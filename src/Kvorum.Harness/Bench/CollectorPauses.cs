@@ -51,7 +51,9 @@ internal sealed class CollectorPauses : EventListener
         }
     }
 
-    /// <summary>Threads are also suspended for other ends, such as a debugger's: 1 and 6 mean a collection.</summary>
+    /// <summary>
+    /// Whether threads were suspended for a garbage collection (reason 1 or 6), and not, say, for a debugger.
+    /// </summary>
     private static bool IsForCollection(EventWrittenEventArgs data) =>
         data.Payload is [{ } reason, ..] && Convert.ToInt64(reason, null) is 1 or 6;
 }

@@ -5,24 +5,26 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>A request of etcd's interface that is sent again and again, each time with another key.</summary>
+/// <summary>A pre-encoded etcd request that is reused by overwriting its key and value.</summary>
 internal sealed class EtcdCall
 {
     private const string Service = "/etcdserverpb.KV/";
 
-    /// <summary>Values of neighbours begin so many bytes apart in <see cref="_values"/>.</summary>
+    /// <summary>The distance in <see cref="_values"/> between the values of consecutive keys, in bytes.</summary>
     private const int ValueDistance = 7_919;
 
     private const int ValuesBeginMax = 1 << 20;
 
-    /// <summary>Each key's value is a part of its own of these random bytes: engines on disk compress.</summary>
+    /// <summary>
+    /// Random bytes from which each key gets a different slice as its value, because disk engines compress data.
+    /// </summary>
     private static readonly byte[] _values = Filling.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
 
-    /// <summary>Stands for the key in the encoded request; no value contains it.</summary>
+    /// <summary>The placeholder for the key in the encoded request. No value contains it.</summary>
     private static readonly ByteString AnyKey =
         ByteString.CopyFrom([.. Enumerable.Repeat((byte)0xFF, LoadTarget.KeyBytes)]);
 
-    /// <summary>Stands for the key behind the last one that is asked for.</summary>
+    /// <summary>The placeholder for the exclusive end of a range.</summary>
     private static readonly ByteString AnyEnd =
         ByteString.CopyFrom([.. Enumerable.Repeat((byte)0xFE, LoadTarget.KeyBytes)]);
 
@@ -45,12 +47,12 @@ internal sealed class EtcdCall
 
     public string Path { get; }
 
-    /// <summary>A shorter answer is one without what was asked for.</summary>
+    /// <summary>The minimum size of a valid response. A shorter one lacks the requested data.</summary>
     public int AnswerBytesMin { get; }
 
     public static EtcdCall Put(byte[] value) => new("Put", PutOf(value), answerBytesMin: 1, value.Length);
 
-    /// <param name="isOneKey">Otherwise it reads up to an end, which is set with the key.</param>
+    /// <param name="isOneKey">Whether to read a single key instead of a range.</param>
     public static EtcdCall Range(int valueBytes, bool isOneKey, bool isLocal) => new(
         "Range",
         new RangeRequest { Key = AnyKey, RangeEnd = isOneKey ? ByteString.Empty : AnyEnd, Serializable = isLocal },
@@ -73,10 +75,10 @@ internal sealed class EtcdCall
         return new EtcdCall("Txn", request, answerBytesMin: 1);
     }
 
-    /// <summary>The request with its gRPC header, for one caller to keep.</summary>
+    /// <summary>Returns a caller's own copy of the encoded request, including its gRPC header.</summary>
     public byte[] NewRequest() => [.. _request];
 
-    /// <param name="end">The key behind the last one, for a range of several.</param>
+    /// <param name="end">The exclusive end of the range, if the request has one.</param>
     public void SetKeys(byte[] request, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         foreach (var place in _keyPlaces)
@@ -90,7 +92,7 @@ internal sealed class EtcdCall
         }
     }
 
-    /// <summary>A put's value is the last thing in it.</summary>
+    /// <summary>Overwrites a put's value, which occupies the last bytes of the request.</summary>
     public void SetValue(byte[] request, int key)
     {
         if (_valueBytes > 0)

@@ -3,9 +3,9 @@ using Kvorum.Harness.Bench.Http2;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>One caller: the next call begins when the last one ended.</summary>
+/// <summary>A closed-loop caller, which starts each call when the previous one ends.</summary>
 /// <param name="rangeKeys">How many keys a range reads.</param>
-/// <param name="calls">What it does; the second one, if any, when a mixed load asks for a put.</param>
+/// <param name="calls">The request templates. A mixed load has a second one for its puts.</param>
 internal sealed class EtcdCaller(
     int number, Func<int, ReadOnlyMemory<byte>> keyOf, int rangeKeys, EtcdCall[] calls) : GrpcStream
 {
@@ -18,7 +18,7 @@ internal sealed class EtcdCaller(
 
     public int AnswerBytes { get; set; }
 
-    /// <summary>What a call that ended well should have answered and did not.</summary>
+    /// <summary>An error message if the response was too short to hold the requested data; otherwise null.</summary>
     public string? Lack => AnswerBytes >= _call.AnswerBytesMin
         ? null
         : $"a response of {AnswerBytes} bytes instead of {_call.AnswerBytesMin} or more";

@@ -8,7 +8,9 @@ using Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Calls a running cluster over etcd's interface: Kvorum or etcd, the same bytes for both.</summary>
+/// <summary>
+/// Sends load to a running cluster through etcd's gRPC API, with identical requests for Kvorum and etcd.
+/// </summary>
 /// <remarks>
 /// Each connection has a thread of its own, which carries the calls of many callers. Connections are spread over the
 /// endpoints.
@@ -16,18 +18,18 @@ namespace Kvorum.Harness.Bench;
 internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential? login, BenchSettings settings)
     : LoadTarget(settings.KeysNamed)
 {
-    /// <summary>Callers of one connection, when nobody says how many connections there are.</summary>
+    /// <summary>The number of callers per connection if --connections is not given.</summary>
     private const int CallersPerConnection = 50;
 
-    /// <summary>Before a lost connection is made anew.</summary>
+    /// <summary>The delay before reconnecting after a lost connection.</summary>
     private static readonly TimeSpan ConnectionPause = TimeSpan.FromMilliseconds(100);
 
     private readonly byte[] _value = Filling.Value(settings.ValueBytes);
     private Uri[] _entrances = [];
     private string? _token;
 
-    /// <exception cref="CommandFailedException">An endpoint does not answer, or there is no leader.</exception>
-    /// <exception cref="UsageException">An endpoint wants TLS, which this load does not speak.</exception>
+    /// <exception cref="CommandFailedException">An endpoint does not respond, or there is no leader.</exception>
+    /// <exception cref="UsageException">An endpoint uses TLS, which this load generator lacks.</exception>
     public override void Prepare()
     {
         if (endpoints.FirstOrDefault(url => url.Scheme != Uri.UriSchemeHttp) is { } other)
@@ -71,10 +73,10 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
         return (Task.WhenAll(threads), tallies);
     }
 
-    /// <summary>Whether a connection is over by what happened on it.</summary>
+    /// <summary>Whether the exception means that the connection is lost.</summary>
     public static bool IsLoss(Exception e) => e is IOException or SocketException or InvalidDataException;
 
-    /// <returns>Null if authentication is off.</returns>
+    /// <returns>The authentication token; null if authentication is off.</returns>
     private static string? LogIn(Uri endpoint, NetworkCredential user)
     {
         var request = new AuthenticateRequest { Name = user.UserName, Password = user.Password };

@@ -3,7 +3,7 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Puts every key in once, before reads or a start are measured.</summary>
+/// <summary>Writes every key once, before reads or a restart are measured.</summary>
 internal static class Filling
 {
     private const int WritersMax = 1000;
@@ -18,7 +18,7 @@ internal static class Filling
         return value;
     }
 
-    /// <summary>Writes all keys, and says how long it took.</summary>
+    /// <summary>Writes all keys and returns the elapsed time.</summary>
     public static async Task<TimeSpan> FillAsync(
         LoadTarget target, BenchSettings settings, CollectorPauses pauses, CancellationToken cancel)
     {

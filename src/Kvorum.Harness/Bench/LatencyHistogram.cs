@@ -2,14 +2,12 @@ using System.Numerics;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>
-/// Counts durations in buckets that are at most 3 % wide, from nanoseconds to hours. One thread at a time.
-/// </summary>
+/// <summary>Counts durations from nanoseconds to hours, in buckets that are about 3% wide. Not thread-safe.</summary>
 internal sealed class LatencyHistogram
 {
     private const int StepBits = 5;
     private const int Steps = 1 << StepBits;
-    private const int Octaves = 44 - StepBits; // Up to 2^44 ns, nearly five hours; longer ones count as that.
+    private const int Octaves = 44 - StepBits; // Durations are capped at 2^44 ns, nearly five hours.
 
     private readonly int[] _counts = new int[(Octaves + 1) * Steps];
 
@@ -39,7 +37,7 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>
-    /// A duration that <paramref name="share"/> of all durations do not pass; zero when there are none.
+    /// Returns the duration that the given fraction of the samples does not exceed; zero if there are no samples.
     /// </summary>
     public TimeSpan Quantile(double share)
     {
@@ -67,7 +65,10 @@ internal sealed class LatencyHistogram
         return first < 0 ? [] : octaves[first..(octaves.FindLastIndex(octave => octave.Count > 0) + 1)];
     }
 
-    /// <summary>Small values have a bucket each; above, every power of two has the same number of steps.</summary>
+    /// <summary>
+    /// Maps a duration to its bucket. Small values have a bucket each, and every higher power of two is split into
+    /// equal steps.
+    /// </summary>
     private static int BucketOf(long nanoseconds)
     {
         if (nanoseconds < Steps)

@@ -2,14 +2,14 @@ using System.Diagnostics;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>One measurement.</summary>
+/// <summary>The result of one benchmark measurement.</summary>
 internal sealed record LoadReport
 {
     public required LoadOperation Operation { get; init; }
 
     public required int Clients { get; init; }
 
-    /// <summary>Of the calls that ended well while measuring.</summary>
+    /// <summary>The latencies of the calls that succeeded during the measurement.</summary>
     public required LatencyHistogram Latencies { get; init; }
 
     /// <summary>Calls that failed, warm-up included, by kind.</summary>
@@ -27,10 +27,10 @@ internal sealed record LoadReport
 
     public double CallsPerSecond => Calls / Seconds;
 
-    /// <summary>Of this whole process: the callers, and all nodes in it.</summary>
+    /// <summary>This process's CPU time per call, including the callers and any in-process nodes.</summary>
     public double CpuMicrosecondsPerCall => (After.Cpu - Before.Cpu).TotalMicroseconds / Math.Max(Calls, 1);
 
-    /// <summary>Of the servers' processes together; null when none was named.</summary>
+    /// <summary>The server processes' total CPU time per call; null without --pids.</summary>
     public double? ServerCpuMicrosecondsPerCall =>
         (After.ServerCpu - Before.ServerCpu)?.TotalMicroseconds / Math.Max(Calls, 1);
 
@@ -40,7 +40,7 @@ internal sealed record LoadReport
 
     public double AllocatedBytesPerCall => (After.AllocatedBytes - Before.AllocatedBytes) / (double)Math.Max(Calls, 1);
 
-    /// <summary>Syncs of the logs of all nodes together; null when they are not in this process.</summary>
+    /// <summary>The number of log syncs on all nodes; null if the nodes are not in this process.</summary>
     public long? Syncs => After.Syncs?.Count - Before.Syncs?.Count;
 
     public TimeSpan? SyncTotal => After.Syncs?.Total - Before.Syncs?.Total;

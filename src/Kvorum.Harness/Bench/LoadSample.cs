@@ -3,7 +3,9 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>What this process, the servers and the logs have used up so far; two samples make a measurement.</summary>
+/// <summary>
+/// A reading of the cumulative CPU, GC and sync counters. A measurement is the difference between two readings.
+/// </summary>
 internal sealed record LoadSample
 {
     public required long Timestamp { get; init; }
@@ -11,7 +13,7 @@ internal sealed record LoadSample
     /// <summary>Processor time of this process.</summary>
     public required TimeSpan Cpu { get; init; }
 
-    /// <summary>Processor time of the servers' processes together; null when none was named.</summary>
+    /// <summary>The server processes' total CPU time; null without --pids.</summary>
     public required TimeSpan? ServerCpu { get; init; }
 
     public required TimeSpan CollectorPauses { get; init; }
@@ -20,10 +22,10 @@ internal sealed record LoadSample
 
     public required int Collections { get; init; }
 
-    /// <summary>Syncs of the logs and how long they took together; null when the target cannot tell.</summary>
+    /// <summary>The number and total duration of log syncs; null if the target does not report them.</summary>
     public required (long Count, TimeSpan Total)? Syncs { get; init; }
 
-    /// <exception cref="CommandFailedException">One of <paramref name="servers"/> is no process.</exception>
+    /// <exception cref="CommandFailedException">One of <paramref name="servers"/> is not running.</exception>
     public static LoadSample Take(LoadTarget target, IReadOnlyList<int> servers)
     {
         using var process = Process.GetCurrentProcess();

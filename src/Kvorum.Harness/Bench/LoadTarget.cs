@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Where the load goes: nodes in this process, or a running cluster.</summary>
+/// <summary>The system under load: in-process nodes or a running cluster.</summary>
 internal abstract class LoadTarget
 {
     /// <summary>Size of every key, in bytes.</summary>
@@ -20,16 +20,16 @@ internal abstract class LoadTarget
         }
     }
 
-    /// <summary>Syncs of the log so far, and how long they took together; null when the target cannot tell.</summary>
+    /// <summary>The number and total duration of log syncs so far; null if unavailable.</summary>
     public virtual (long Count, TimeSpan Total)? Syncs => null;
 
-    /// <summary>Before each measurement.</summary>
+    /// <summary>Prepares the target. Called before each measurement.</summary>
     public virtual void Prepare()
     {
     }
 
-    /// <summary>Starts callers; each calls until <paramref name="stage"/> has nothing more for it.</summary>
-    /// <returns>Ends with the last caller; and what each of them counts.</returns>
+    /// <summary>Starts the callers, which run until <paramref name="stage"/> has no more work.</summary>
+    /// <returns>A task that completes when all callers have finished, and their statistics.</returns>
     public abstract (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings settings, int clients, Stage stage);
 
     protected ReadOnlyMemory<byte> Key(int number) => _keys.AsMemory(number * KeyBytes, KeyBytes);

@@ -48,7 +48,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>The node that leads and is known to lead by all others.</summary>
+    /// <summary>Waits until all nodes agree on a leader, and returns it.</summary>
     public async Task<KvorumNode> LeaderAsync(CancellationToken cancel)
     {
         var began = Stopwatch.GetTimestamp();
@@ -66,7 +66,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         throw new CommandFailedException(ExitCode.Broken, $"No leader within {LeaderWaitMax.TotalSeconds} s.");
     }
 
-    /// <summary>The number of a node that follows.</summary>
+    /// <summary>Returns the index of a follower.</summary>
     public async Task<int> FollowerAsync(CancellationToken cancel)
     {
         var leader = await LeaderAsync(cancel).ConfigureAwait(false);
@@ -118,7 +118,7 @@ internal sealed class LocalCluster : IAsyncDisposable
     private static Uri Local(int port) => new($"http://127.0.0.1:{port}");
 
     /// <summary>
-    /// Ports the system gave out a moment ago; all are held until the last is known, so that they differ.
+    /// Gets free ports from the operating system. All stay bound until the last is assigned, so that they differ.
     /// </summary>
     private static int[] FreePorts(int count)
     {

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Where the figures come from, in words.</summary>
+/// <summary>Describes the hardware and runtime on which a benchmark runs.</summary>
 internal static class Machine
 {
     public static string Describe() => string.Create(
@@ -13,7 +13,9 @@ internal static class Machine
             + $"{RuntimeInformation.FrameworkDescription}, "
             + $"{(GCSettings.IsServerGC ? "server" : "workstation")} collector");
 
-    /// <summary>The kind of file system; on one in memory a sync costs nothing, and the figures mean nothing.</summary>
+    /// <summary>
+    /// Names a directory's file system. On an in-memory one, syncs are free and the results are meaningless.
+    /// </summary>
     public static string FileSystem(string directory)
     {
         try

@@ -4,8 +4,8 @@ using Kvorum.Node;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Calls the nodes of a <see cref="LocalCluster"/> as an embedder would.</summary>
-/// <remarks>The pooled builders keep the load itself out of the allocated bytes per call.</remarks>
+/// <summary>Calls the nodes of a <see cref="LocalCluster"/> directly, as an embedding application would.</summary>
+/// <remarks>Pooled async method builders keep the generator's own allocations out of the results.</remarks>
 internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) : AsyncTarget(settings.KeysNamed)
 {
     private readonly byte[] _value = Filling.Value(settings.ValueBytes);
@@ -50,7 +50,7 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
         };
     }
 
-    /// <summary>The key behind the last one that a range reads; empty when it reads one.</summary>
+    /// <summary>The exclusive end of a range read; empty for a single key.</summary>
     private ReadOnlyMemory<byte> EndOf(int key) => settings.RangeKeys == 1 ? default : Key(key + settings.RangeKeys);
 
     private Txn UpdateOf(ReadOnlyMemory<byte> key) => new(

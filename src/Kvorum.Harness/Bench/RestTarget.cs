@@ -6,7 +6,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Calls a running cluster over HTTP/1.1, each caller on the next endpoint.</summary>
+/// <summary>Sends load to a running cluster over HTTP/1.1. Callers are assigned to endpoints round-robin.</summary>
 internal sealed class RestTarget : AsyncTarget, IDisposable
 {
     private readonly Uri[] _bases;

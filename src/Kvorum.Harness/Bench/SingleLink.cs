@@ -5,14 +5,14 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>A connection for one call at a time, for what is not the load itself.</summary>
+/// <summary>A connection that makes one blocking call at a time, for auxiliary requests such as a login.</summary>
 internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoint, token)
 {
     private readonly GrpcStream _stream = new();
     private byte[] _answer = [];
     private string? _failure;
 
-    /// <summary>A message as it travels, with its gRPC header.</summary>
+    /// <summary>Encodes a message with its gRPC header.</summary>
     public static byte[] Encode(IMessage message)
     {
         var encoded = new ArrayBufferWriter<byte>();
@@ -20,8 +20,8 @@ internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoin
         return encoded.WrittenSpan.ToArray();
     }
 
-    /// <summary>Calls and waits for the answer.</summary>
-    /// <returns>Null when it went well, else why it did not.</returns>
+    /// <summary>Makes a call and waits for its response.</summary>
+    /// <returns>Null on success; otherwise the error.</returns>
     public string? Call(GrpcPath method, IMessage request, out byte[] answer)
     {
         _answer = [];

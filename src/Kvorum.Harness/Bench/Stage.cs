@@ -1,13 +1,13 @@
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Tells the callers of one measurement whether to go on, and whether what they do counts.</summary>
+/// <summary>Hands out work to a measurement's callers, and signals when to record results and when to stop.</summary>
 internal sealed class Stage(BenchSettings settings)
 {
     private long _begun;
     private volatile bool _isOver;
     private volatile bool _isMeasuring = settings.Total is not null;
 
-    /// <summary>Calls that end now count.</summary>
+    /// <summary>Whether calls that complete now are recorded.</summary>
     public bool IsMeasuring
     {
         get => _isMeasuring;
@@ -16,15 +16,15 @@ internal sealed class Stage(BenchSettings settings)
 
     public bool IsOver => _isOver;
 
-    /// <summary>Calls begun so far where their number is what ends it; else 0.</summary>
+    /// <summary>The number of calls started, if the measurement has a fixed number of calls; otherwise 0.</summary>
     public long Begun => Interlocked.Read(ref _begun);
 
-    /// <summary>No call begins any more.</summary>
+    /// <summary>Prevents further calls from starting.</summary>
     public void End() => _isOver = true;
 
-    /// <summary>Says what a caller does next.</summary>
-    /// <param name="isPut">Otherwise it is what else the measurement consists of.</param>
-    /// <returns>False when it has nothing more to do.</returns>
+    /// <summary>Chooses the key and operation of a caller's next call.</summary>
+    /// <param name="isPut">Whether the call is a put, instead of the measurement's other operation.</param>
+    /// <returns>False if the caller must stop.</returns>
     public bool TryNext(ref Chance chance, out int key, out bool isPut)
     {
         (key, isPut) = (0, false);
@@ -55,7 +55,9 @@ internal sealed class Stage(BenchSettings settings)
     }
 }
 
-/// <summary>xorshift64*: fast, and the same keys in every run.</summary>
+/// <summary>
+/// A fast random generator (xorshift64*), seeded by the caller's number so that every run uses the same keys.
+/// </summary>
 internal struct Chance(int caller)
 {
     private ulong _state = ((ulong)caller + 1) * 0x9E3779B97F4A7C15;

@@ -3,7 +3,7 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>What many keys cost: memory per key, and the time until a restarted node has them again.</summary>
+/// <summary>The memory overhead per key and the restart time of a node with many keys.</summary>
 internal sealed record StartUpReport(
     int Keys,
     int ValueBytes,
@@ -14,7 +14,7 @@ internal sealed record StartUpReport(
     ulong AppliedIndex,
     long WalBytes);
 
-/// <summary>Fills a cluster, weighs it, and restarts one node.</summary>
+/// <summary>Fills a cluster, measures its memory use, and times the restart of one node.</summary>
 internal static class StartUpRun
 {
     private static readonly TimeSpan ReadyMax = TimeSpan.FromMinutes(5);
@@ -76,7 +76,7 @@ internal static class StartUpRun
     }
 
     /// <summary>
-    /// What the heap holds after a thorough collection; the keys of the load are a part of both weighings.
+    /// The heap size after a full collection. The generator's own keys are in both readings, so they cancel out.
     /// </summary>
     private static long HeapBytes()
     {

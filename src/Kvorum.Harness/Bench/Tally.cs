@@ -1,9 +1,9 @@
 namespace Kvorum.Harness.Bench;
 
-/// <summary>What one caller, or the callers of one connection, counted. Thread-safe.</summary>
+/// <summary>The latencies and failures of one caller or connection. Thread-safe.</summary>
 internal sealed class Tally
 {
-    /// <summary>Different texts of failures; further ones are counted together.</summary>
+    /// <summary>The maximum number of distinct failure messages. Further ones are counted together.</summary>
     private const int KindsMax = 20;
 
     private readonly LatencyHistogram _latencies = new();

@@ -6,7 +6,9 @@ using Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>One writer and many watchers of its key. The next put begins when all have heard of the last one.</summary>
+/// <summary>
+/// Runs one writer and many watchers on a key. Each put starts when all watchers have received the previous one.
+/// </summary>
 internal sealed class WatchLoad(
     IReadOnlyList<Uri> endpoints, string? token, int connections, int watchers, ReadOnlyMemory<byte> key, byte[] value,
     Stage stage)
@@ -15,16 +17,18 @@ internal sealed class WatchLoad(
 
     private static readonly TimeSpan HearingMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>How often the writer, while it waits, looks whether the measurement is over.</summary>
+    /// <summary>How often the waiting writer checks whether the measurement is over.</summary>
     private static readonly TimeSpan GlancePeriod = TimeSpan.FromMilliseconds(100);
 
     private readonly Tally[] _tallies = [.. Enumerable.Range(0, connections + 1).Select(_ => new Tally())];
     private readonly object _hearing = new();
 
-    /// <summary>Watchers that have not heard of the last put; at first, whose watch has not begun.</summary>
+    /// <summary>
+    /// The number of watchers that have not received the last put or, initially, their watch's confirmation.
+    /// </summary>
     private int _deaf;
 
-    /// <summary>Begins the value of the put that is under way.</summary>
+    /// <summary>The unique prefix of the current put's value.</summary>
     private volatile byte[] _stamp = [];
     private long _began;
 
@@ -86,7 +90,7 @@ internal sealed class WatchLoad(
             }
         }
 
-        // Watchers look whether it is over when they hear of something.
+        // Send one more event, because watchers check for the end only when they receive one.
         _ = link.Call(path, request, out _);
     }
 
@@ -107,7 +111,8 @@ internal sealed class WatchLoad(
     }
 
     /// <returns>
-    /// How many watchers have not heard of the last put in time; 0 when it is over, because then some listen no more.
+    /// The number of watchers that did not receive the last put in time; 0 after the measurement, when some have
+    /// stopped listening.
     /// </returns>
     private int WaitForAll()
     {

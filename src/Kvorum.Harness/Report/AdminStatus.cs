@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>The part of <c>GET /admin/status</c> that the experiments look at: a Python dictionary as text.</summary>
+/// <summary>
+/// The fields of <c>GET /admin/status</c> that the experiments use. The response is formatted as a Python dictionary.
+/// </summary>
 internal sealed record AdminStatus(ulong LogLength, ulong CommitIndex, ulong LastApplied, ulong Term, bool HasQuorum)
 {
     /// <exception cref="TrialEndedException">A key is missing.</exception>
@@ -13,11 +15,13 @@ internal sealed record AdminStatus(ulong LogLength, ulong CommitIndex, ulong Las
         Number(text, "raft_term"),
         ValueOf(text, "has_quorum") == "True");
 
-    /// <summary>"log_len 12, commit_idx 12, last_applied 12".</summary>
+    /// <summary>The indexes as text, such as "log_len 12, commit_idx 12, last_applied 12".</summary>
     public string Indexes => string.Create(
         CultureInfo.InvariantCulture, $"log_len {LogLength}, commit_idx {CommitIndex}, last_applied {LastApplied}");
 
-    /// <summary>Each of the three is so much higher.</summary>
+    /// <summary>
+    /// Whether log length, commit index and applied index have each grown by exactly <paramref name="entries"/>.
+    /// </summary>
     public bool IsAhead(AdminStatus before, ulong entries) =>
         LogLength == before.LogLength + entries
         && CommitIndex == before.CommitIndex + entries
@@ -28,7 +32,9 @@ internal sealed record AdminStatus(ulong LogLength, ulong CommitIndex, ulong Las
             ? number
             : throw new TrialEndedException($"{key} as a number in /admin/status", text);
 
-    /// <summary>Up to the next comma: numbers and truth have none.</summary>
+    /// <summary>
+    /// Extracts a value by reading up to the next comma or brace, which suffices for numbers and Booleans.
+    /// </summary>
     private static string ValueOf(string text, string key)
     {
         var name = $"'{key}': ";

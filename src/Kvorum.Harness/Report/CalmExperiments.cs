@@ -3,13 +3,15 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>Experiments that break nothing.</summary>
+/// <summary>Experiments that inject no faults.</summary>
 internal static class CalmExperiments
 {
-    /// <summary>A follower hears of a commit with the next heartbeat.</summary>
+    /// <summary>The time allowed for followers to learn of a commit, which the next heartbeat carries.</summary>
     private static readonly TimeSpan SpreadMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>An index counts what others did, too; then it is looked at again.</summary>
+    /// <summary>
+    /// The maximum number of attempts at measuring index growth, which a new leader's entry can distort.
+    /// </summary>
     private const int TriesMax = 3;
 
     private const int ReadsPerNode = 20;
@@ -136,7 +138,9 @@ internal static class CalmExperiments
             equal is not null);
     }
 
-    /// <summary>Does something, and expects that every index is higher by so many entries on every node.</summary>
+    /// <summary>
+    /// Runs an action, and expects it to raise every index on every node by the given number of entries.
+    /// </summary>
     private static async Task ExpectRiseAsync(Trial trial, ulong entries, string what, Func<Task<WriteAnswer>> act)
     {
         for (var attempt = 1; ; attempt++)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>The experiment that only a log on disk survives.</summary>
+/// <summary>The durability experiment, which kills all nodes during writes.</summary>
 internal static class CrashExperiment
 {
     private static readonly TimeSpan CalmTime = TimeSpan.FromSeconds(1);

@@ -1,7 +1,7 @@
 namespace Kvorum.Harness.Report;
 
-/// <summary>A question about a cluster, and how to answer it.</summary>
-/// <param name="Number">1 to 11; it stays the same for ever, because people refer to it.</param>
+/// <summary>One experiment of the lab report: its question and the code that runs it.</summary>
+/// <param name="Number">The experiment's number, from 1 to 11. It must stay stable, because users refer to it.</param>
 internal sealed record Experiment(int Number, string Title, string Question, Func<Trial, Task> RunAsync)
 {
     public static IReadOnlyList<Experiment> All { get; } =

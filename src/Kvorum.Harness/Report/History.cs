@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Report;
 
-/// <summary>What is left of the writes of an experiment, on every node.</summary>
+/// <summary>Checks which of an experiment's writes each node has at the end.</summary>
 internal static class History
 {
     /// <summary>
@@ -38,7 +38,7 @@ internal static class History
             + (unknown.Count == 0 ? "" : Trial.Text($", of which {effective} took effect")));
     }
 
-    /// <param name="found">What each node has itself, in its order.</param>
+    /// <param name="found">The items that each node holds locally, in order.</param>
     public static IEnumerable<Expectation> Judge(
         IReadOnlyList<TestWrite> writes, IReadOnlyDictionary<string, string[]> found)
     {

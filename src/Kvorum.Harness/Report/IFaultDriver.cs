@@ -1,29 +1,31 @@
 namespace Kvorum.Harness.Report;
 
 /// <summary>
-/// How faults are made. The experiments do not know: the same ones run on a cluster with a lab, on containers, and on
-/// machines with packet filters between them. Nodes are named as they name themselves.
+/// Injects faults, so that the same experiments can run with the lab API, on containers or on machines with packet
+/// filters. Nodes are identified by their member names.
 /// </summary>
 internal interface IFaultDriver
 {
-    /// <summary>For the report: "the nodes' own lab", "partition.sh and reconnect.sh".</summary>
+    /// <summary>The driver's name in the report, such as "the nodes' own lab".</summary>
     string Description { get; }
 
-    /// <summary>Nothing gets from one group to another when this returns.</summary>
+    /// <summary>Partitions the network. No message passes between the groups once the task completes.</summary>
     Task PartitionAsync(IReadOnlyList<IReadOnlyList<string>> groups, CancellationToken cancel);
 
     /// <summary>Ends the partition; nothing happens when there is none.</summary>
     Task ReconnectAsync(CancellationToken cancel);
 
-    /// <summary>These take no part in the cluster any more. Whether their processes live on is the driver's.</summary>
+    /// <summary>
+    /// Stops the nodes from taking part in the cluster. The driver may leave their processes running.
+    /// </summary>
     Task StopAsync(IReadOnlyList<string> nodes, CancellationToken cancel);
 
-    /// <summary>The other way; the nodes come back by and by.</summary>
+    /// <summary>Restarts stopped nodes, without waiting for them to rejoin.</summary>
     Task StartAsync(IReadOnlyList<string> nodes, CancellationToken cancel);
 
-    /// <summary>Ends processes without giving them a chance to do anything about it.</summary>
+    /// <summary>Kills the nodes' processes without a graceful shutdown.</summary>
     Task KillAsync(IReadOnlyList<string> nodes, CancellationToken cancel);
 
-    /// <summary>Starts processes that were killed; they come back by and by.</summary>
+    /// <summary>Restarts killed processes, which may take some more time to rejoin.</summary>
     Task ReviveAsync(IReadOnlyList<string> nodes, CancellationToken cancel);
 }

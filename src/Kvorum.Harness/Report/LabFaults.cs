@@ -6,13 +6,13 @@ using Kvorum.Server;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>Faults made by the cluster's own lab.</summary>
-/// <param name="client">For all nodes: some of them may be down.</param>
+/// <summary>Injects faults through the cluster's lab API.</summary>
+/// <param name="client">A client that knows all nodes, because some may be down.</param>
 internal sealed class LabFaults(KvorumClient client) : IFaultDriver
 {
     /// <summary>
-    /// When all were killed, 'kvorum up' brings them back by itself; only who is not back so long after the first one
-    /// needs a word.
+    /// How long to wait after the first node is back before restarting the others explicitly. 'kvorum up' restarts the
+    /// nodes by itself if all were killed.
     /// </summary>
     private static readonly TimeSpan ComesBackWithin = TimeSpan.FromSeconds(5);
 
@@ -39,7 +39,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
             return;
         }
 
-        // Without an answer nobody knows what it is called.
+        // If the partition request got no response, its id is unknown, so heal all faults.
         await (_partition is { } id ? _lab.EndAsync(id, cancel) : _lab.HealAsync(cancel)).ConfigureAwait(false);
         (_isSplit, _partition) = (false, null);
     }
@@ -50,7 +50,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
 
     public async Task KillAsync(IReadOnlyList<string> nodes, CancellationToken cancel)
     {
-        // The first one is asked for all of them, and so goes last.
+        // The requests go through the first node, so kill it last.
         foreach (var node in nodes.Reverse())
         {
             try
@@ -59,7 +59,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
             }
             catch (KvorumUnavailableException)
             {
-                // The last one dies before it can answer, and nobody else is there.
+                // The last node dies before it can respond, and no other is left to try.
             }
         }
     }
@@ -95,7 +95,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
         }
     }
 
-    /// <summary>Null while nobody answers.</summary>
+    /// <summary>Returns those of the given nodes that are down; null if no node responds.</summary>
     private async Task<string[]?> DownAsync(IReadOnlyList<string> nodes, CancellationToken cancel)
     {
         try

@@ -7,7 +7,7 @@ using Spectre.Console;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>'kvorum lab report': eleven experiments on a real cluster, written down as a student would.</summary>
+/// <summary>'kvorum lab report': runs eleven experiments on a real cluster and writes a lab report.</summary>
 internal static class LabReportCommand
 {
     public static Command Create()

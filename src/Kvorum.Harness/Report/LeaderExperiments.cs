@@ -5,7 +5,7 @@ namespace Kvorum.Harness.Report;
 /// <summary>Experiments in which nodes stop and come back.</summary>
 internal static class LeaderExperiments
 {
-    /// <summary>How long writes go on before and after, to be seen in the timeline.</summary>
+    /// <summary>How long writes run before and after a fault, so that they show in the timeline.</summary>
     private static readonly TimeSpan CalmTime = TimeSpan.FromSeconds(1);
 
     public static async Task LeaderStopsAsync(Trial trial)
@@ -69,7 +69,7 @@ internal static class LeaderExperiments
         trial.Did("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
-        // First as many as the cluster can bear, then one more: the leader.
+        // Stop as many followers as the cluster tolerates, and then the leader.
         var bearable = (trial.Nodes.Count - 1) / 2;
         var first = trial.Nodes.Where(node => node != leader.Name).Take(bearable).ToArray();
         await trial.StopAsync(first).ConfigureAwait(false);
@@ -99,8 +99,8 @@ internal static class LeaderExperiments
         await History.ExpectOneAsync(trial, writer).ConfigureAwait(false);
     }
 
-    /// <summary>Expects that every write was refused, or its outcome called unknown, and soon enough.</summary>
-    /// <param name="writes">Those sent while there was no majority.</param>
+    /// <summary>Expects every write to be promptly refused or reported as having an unknown outcome.</summary>
+    /// <param name="writes">The writes sent to nodes without a quorum.</param>
     public static void ExpectRefusals(Trial trial, IEnumerable<string> nodes, IReadOnlyCollection<TestWrite> writes)
     {
         var acknowledged = writes.Count(write => write.Outcome is WriteOutcome.Acknowledged);
@@ -121,7 +121,7 @@ internal static class LeaderExperiments
             slowest < TestCluster.AnswerMax && writes.Count > 0);
     }
 
-    /// <summary>Expects the same leader in the same term, for long enough to notice another one.</summary>
+    /// <summary>Waits long enough for an election to show, and expects the leader and term to be unchanged.</summary>
     public static async Task ExpectNoElectionAsync(Trial trial, NodeReport leader)
     {
         trial.Did($"All nodes are watched for {Trial.Seconds(Trial.QuietTime)}.");
@@ -146,7 +146,7 @@ internal static class LeaderExperiments
         }
     }
 
-    /// <returns>The highest term of those that are left, once they know that they are too few.</returns>
+    /// <returns>The highest term among the remaining nodes, once they have noticed the loss of quorum.</returns>
     private static async Task<ulong> ExpectNoQuorumAsync(Trial trial, string[] left)
     {
         await trial.Watch.UntilAsync(
@@ -172,7 +172,7 @@ internal static class LeaderExperiments
             statuses.All(status => status.Term <= term));
     }
 
-    /// <summary>The first sentence, without what differs from write to write.</summary>
+    /// <summary>Returns an error message's first clause, which omits the details of the individual write.</summary>
     private static string Short(string reason)
     {
         var end = reason.AsSpan().IndexOfAny(".;:\n");

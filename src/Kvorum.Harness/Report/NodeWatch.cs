@@ -3,18 +3,18 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>What a node was from one moment to another.</summary>
+/// <summary>A period in which a node kept the same role and term.</summary>
 /// <param name="Role">"leader", "follower", "candidate", "stopped" or "unreachable".</param>
-/// <param name="From">Since the experiment began.</param>
-/// <param name="To">The last time it was seen so.</param>
+/// <param name="From">The start, measured from the beginning of the experiment.</param>
+/// <param name="To">The last time the node was seen in this role and term.</param>
 internal sealed record RoleSpan(string Role, ulong Term, TimeSpan From, TimeSpan To);
 
-/// <summary>Asks every node what it is, again and again, and remembers it for the timeline.</summary>
+/// <summary>Polls every node's role and term, and records them for the timeline.</summary>
 internal sealed class NodeWatch : IAsyncDisposable
 {
     public const string Unreachable = "unreachable";
 
-    /// <summary>How exactly the figures know when something happened.</summary>
+    /// <summary>The polling interval, which limits the precision of reported times.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
     private readonly TestCluster _cluster;
@@ -58,8 +58,10 @@ internal sealed class NodeWatch : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until what all nodes say, each asked after this call, makes something true.</summary>
-    /// <returns>What they said then; null when the time was over before.</returns>
+    /// <summary>
+    /// Waits until the statuses of all nodes, each requested after this call began, satisfy a condition.
+    /// </summary>
+    /// <returns>The statuses; null on timeout.</returns>
     public async Task<IReadOnlyDictionary<string, NodeReport>?> UntilAsync(
         Func<IReadOnlyDictionary<string, NodeReport>, bool> holds, TimeSpan limit, CancellationToken cancel)
     {
@@ -84,7 +86,9 @@ internal sealed class NodeWatch : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>In the order of their names.</summary>
+    /// <summary>
+    /// Returns the nodes' statuses in name order, or null unless all were requested at or after the given time.
+    /// </summary>
     private Dictionary<string, NodeReport>? NewerThan(TimeSpan since)
     {
         lock (_lock)

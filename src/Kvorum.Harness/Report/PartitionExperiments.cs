@@ -7,10 +7,12 @@ internal static class PartitionExperiments
 {
     private static readonly TimeSpan CalmTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How often the lonely leader is written to while it is being cut off.</summary>
+    /// <summary>The interval between writes to the leader that is being isolated.</summary>
     private static readonly TimeSpan HurryInterval = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>More than what can have been on its way when the network was cut.</summary>
+    /// <summary>
+    /// The number of uncommitted entries to wait for: more than can have been in flight when the partition began.
+    /// </summary>
     private const int UncommittedMin = 4;
 
     public static async Task LeaderInMinorityAsync(Trial trial)
@@ -75,7 +77,7 @@ internal static class PartitionExperiments
         var split = trial.PartitionAsync([old.Name], others);
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: false, split).ConfigureAwait(false);
 
-        // A leader without followers steps down soon: the writes do not wait for each other.
+        // An isolated leader soon steps down, so send the writes without waiting for responses.
         var tail = trial.Watch.UntilAsync(
             reports => UncommittedOf(reports[old.Name]) >= UncommittedMin, Trial.LeaderMax, trial.Cancel);
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: true, tail).ConfigureAwait(false);
@@ -133,7 +135,7 @@ internal static class PartitionExperiments
             node => trial.Cluster.ReadAsync(node, LostKey(trial), isLocal: true, trial.Cancel))).ConfigureAwait(false);
         var left = lists[0] ?? [];
 
-        // What was on its way when the network was cut may have reached a majority, and then it stays.
+        // Entries in flight when the partition began may have reached a majority, and so survive.
         var gone = uncommitted - (left.Count - acknowledged.Length);
         trial.Expect(
             "After the partition heals, no node has these entries.",
@@ -150,7 +152,9 @@ internal static class PartitionExperiments
         trial.Figure("Discarded entries", Trial.Text($"{Math.Max(0, gone)}"));
     }
 
-    /// <summary>Ends the writes to the minority and waits for its answers; those to the majority go on.</summary>
+    /// <summary>
+    /// Checks that only the majority accepts writes. Stops the minority's clients, and leaves the others running.
+    /// </summary>
     private static async Task WriteOnBothSidesAsync(
         Trial trial, TestWriter writer, string[] minority, string[] majority, TimeSpan splitAt)
     {
@@ -165,7 +169,7 @@ internal static class PartitionExperiments
             done > 0);
     }
 
-    /// <summary>A node and others, so many in all.</summary>
+    /// <summary>Picks one side of a partition: <paramref name="count"/> nodes, including the given one.</summary>
     private static string[] Side(Trial trial, string node, int count) =>
         [.. trial.Nodes.Where(other => other != node).Take(count - 1).Append(node).Order(StringComparer.Ordinal)];
 

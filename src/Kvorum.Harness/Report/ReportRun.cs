@@ -8,8 +8,8 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>What 'kvorum lab report' was asked for.</summary>
-/// <param name="Directory">Gets report.md and a picture for each experiment.</param>
+/// <summary>The options of 'kvorum lab report'.</summary>
+/// <param name="Directory">The output directory for report.md and each experiment's chart.</param>
 internal sealed record ReportSettings(string Directory, IReadOnlyList<Experiment> Experiments, FaultScripts Scripts);
 
 /// <summary>Finds the cluster, runs the experiments one after another, and writes the report.</summary>
@@ -17,7 +17,7 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
 {
     public const string FileName = "report.md";
 
-    /// <summary>With fewer no node may stop, and nothing could be seen.</summary>
+    /// <summary>The smallest cluster that tolerates a stopped node.</summary>
     private const int NodesMin = 3;
 
     private const string KeyPrefix = "lab-report/";
@@ -30,11 +30,11 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
     {
         var nodes = await FindNodesAsync(endpoints, cancel).ConfigureAwait(false);
         var urls = nodes.ToDictionary(
-            node => node.Name, node => node.Endpoint!, StringComparer.Ordinal); // It answered there.
+            node => node.Name, node => node.Endpoint!, StringComparer.Ordinal); // Set for nodes that responded.
         using var client = connect([.. urls.Values]);
         var faults = await FaultsAsync(client, cancel).ConfigureAwait(false);
         var cluster = new TestCluster(client, urls);
-        Directory.CreateDirectory(settings.Directory); // What cannot be written is told before anything is broken.
+        Directory.CreateDirectory(settings.Directory); // Fail on an unusable path before injecting faults.
 
         var results = new List<TrialResult>();
         var run = Guid.NewGuid().ToString("N")[..8];
@@ -93,7 +93,7 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
         var lab = new LabFaults(client);
         if (!settings.Scripts.IsComplete)
         {
-            await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false); // Says so when there is no lab.
+            await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false); // Throws if the lab is disabled.
         }
 
         return settings.Scripts is { Partition: null, Stop: null } ? lab : new ScriptedFaults(settings.Scripts, lab);

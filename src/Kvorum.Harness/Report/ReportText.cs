@@ -3,12 +3,12 @@ using System.Text;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>What the report says of the cluster itself.</summary>
-/// <param name="Faults">How they were made.</param>
+/// <summary>The description of the tested cluster in the report's header.</summary>
+/// <param name="Faults">How the faults were injected.</param>
 internal sealed record Setting(
     IReadOnlyList<(string Name, string Url)> Nodes, string Version, string Faults, DateTimeOffset At);
 
-/// <summary>The report as Markdown, to be handed in as it is.</summary>
+/// <summary>Formats the complete report as Markdown.</summary>
 internal static class ReportText
 {
     public static string PictureName(Experiment experiment) =>
@@ -37,7 +37,7 @@ internal static class ReportText
         return text.ToString();
     }
 
-    /// <summary>The most telling figures of an experiment in one cell.</summary>
+    /// <summary>Formats an experiment's key measurements for one table cell.</summary>
     public static string FiguresOf(TrialResult result) =>
         string.Join("; ", result.Figures.Where(figure => figure.Name != Trial.WritesFigure).Select(
             figure => $"{char.ToLowerInvariant(figure.Name[0])}{figure.Name[1..]} {figure.Value}"));
@@ -112,7 +112,7 @@ internal static class ReportText
     private static void AddRow(StringBuilder text, params string[] cells) =>
         text.AppendLine(CultureInfo.InvariantCulture, $"| {string.Join(" | ", cells.Select(Cell))} |");
 
-    /// <summary>Answers of nodes are shown: what they say must not break the table.</summary>
+    /// <summary>Escapes text, such as a node's error message, so that it cannot break the Markdown table.</summary>
     private static string Cell(string text) =>
         text.ReplaceLineEndings(" ")
             .Replace("|", "\\|", StringComparison.Ordinal)

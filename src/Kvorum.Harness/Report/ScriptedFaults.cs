@@ -3,21 +3,21 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>The scripts that people have for their containers or machines; null for none.</summary>
+/// <summary>The user's scripts for injecting faults into containers or machines. Each may be null.</summary>
 /// <param name="Partition">Gets each group as one argument: <c>partition.sh "n1 n2" "n3 n4 n5"</c>.</param>
-/// <param name="Reconnect">Gets nothing.</param>
-/// <param name="Stop">Ends processes, kill -9 or gently; gets each node as one argument: <c>stop.sh n1 n2</c>.</param>
-/// <param name="Start">The other way.</param>
+/// <param name="Reconnect">Heals the partition. It takes no arguments.</param>
+/// <param name="Stop">Stops or kills the nodes named by its arguments: <c>stop.sh n1 n2</c>.</param>
+/// <param name="Start">Starts the nodes named by its arguments.</param>
 internal sealed record FaultScripts(string? Partition, string? Reconnect, string? Stop, string? Start)
 {
-    /// <summary>They can do all that the experiments need.</summary>
+    /// <summary>Whether the scripts cover all faults, so that the lab API is not needed.</summary>
     public bool IsComplete => Partition is not null && Stop is not null;
 }
 
 /// <summary>Faults made by scripts, and by another driver where there is no script.</summary>
 internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) : IFaultDriver
 {
-    /// <summary>Containers take their time; a script that hangs shall not hang the report.</summary>
+    /// <summary>A script's time limit. It is generous because containers start and stop slowly.</summary>
     private static readonly TimeSpan ScriptMax = TimeSpan.FromSeconds(60);
 
     private bool _isPartitioned;
@@ -73,10 +73,10 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
         ? others.ReviveAsync(nodes, cancel)
         : StartAsync(nodes, cancel);
 
-    /// <exception cref="CommandFailedException">It failed: what comes after would mean nothing.</exception>
+    /// <exception cref="CommandFailedException">The script failed, so further results would be meaningless.</exception>
     private static async Task RunAsync(string script, IEnumerable<string> arguments, CancellationToken cancel)
     {
-        // By a shell, so that "podman exec lab ./partition.sh" is a script, too.
+        // Use a shell, so that a command line such as "podman exec lab ./partition.sh" works too.
         var start = OperatingSystem.IsWindows()
             ? new ProcessStartInfo("cmd.exe", $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
             : new ProcessStartInfo("/bin/sh", ["-c", $"{script} \"$@\"", "sh", .. arguments]);

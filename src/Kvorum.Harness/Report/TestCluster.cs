@@ -6,42 +6,42 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>What became of a write, as far as its client knows.</summary>
+/// <summary>The outcome of a write, as far as its client knows.</summary>
 internal enum WriteOutcome
 {
-    /// <summary>The node said that it is done.</summary>
+    /// <summary>The node confirmed the write.</summary>
     Acknowledged,
 
-    /// <summary>It had no effect, for sure.</summary>
+    /// <summary>The write definitely had no effect.</summary>
     Refused,
 
-    /// <summary>It was sent, and nobody says what became of it.</summary>
+    /// <summary>The write was sent, and may or may not have taken effect.</summary>
     Unknown,
 }
 
-/// <summary>The answer to a write.</summary>
-/// <param name="Reason">In the node's own words; empty when it was acknowledged.</param>
+/// <summary>The response to a write.</summary>
+/// <param name="Reason">The error message; empty if the write was acknowledged.</param>
 internal readonly record struct WriteAnswer(WriteOutcome Outcome, string Reason);
 
-/// <summary>The nodes under test, asked one by one: nothing here goes to another node by itself.</summary>
+/// <summary>Sends requests to individual nodes of the cluster under test, without failover.</summary>
 internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<string, Uri> urls)
 {
-    /// <summary>More than a node takes to give up a request (request-timeout, 5 s unless set otherwise).</summary>
+    /// <summary>The client's timeout, which exceeds a node's default request timeout of 5 s.</summary>
     public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan SeeMax = TimeSpan.FromMilliseconds(500);
 
     private const int NotFoundStatus = 404;
 
-    /// <summary>In order.</summary>
+    /// <summary>The node names, sorted.</summary>
     public IReadOnlyList<string> Names { get; } = [.. urls.Keys.Order(StringComparer.Ordinal)];
 
-    /// <summary>What a node says of itself at <c>GET /</c>.</summary>
+    /// <summary>Fetches a node's status from <c>GET /</c>.</summary>
     public Task<NodeReport> SeeAsync(string node, CancellationToken cancel) =>
         NodeQuestion.AskAsync(client, urls[node], SeeMax, cancel);
 
-    /// <summary>What a node says at <c>GET /admin/status</c>.</summary>
-    /// <exception cref="TrialEndedException">It does not answer.</exception>
+    /// <summary>Fetches a node's <c>GET /admin/status</c>.</summary>
+    /// <exception cref="TrialEndedException">The request failed.</exception>
     public async Task<AdminStatus> StatusAsync(string node, CancellationToken cancel)
     {
         var attempt = await SendAsync(node, HttpMethod.Get, "/admin/status", null, null, cancel).ConfigureAwait(false);
@@ -50,19 +50,19 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
             : throw new TrialEndedException($"GET /admin/status of {node}", attempt.Problem);
     }
 
-    /// <summary>Puts a list of one text under a key.</summary>
+    /// <summary>Sets a key to a list with one item.</summary>
     public Task<WriteAnswer> PutAsync(string node, string key, string value, CancellationToken cancel) =>
         WriteAsync(node, key, "PUT", new JsonArray((JsonNode)value), idempotencyKey: null, cancel);
 
     /// <summary>Adds a text to the list under a key.</summary>
-    /// <param name="idempotencyKey">With it the same write can be sent again and takes effect once.</param>
+    /// <param name="idempotencyKey">An optional key with which a retried write takes effect only once.</param>
     public Task<WriteAnswer> AppendAsync(
         string node, string key, string item, string? idempotencyKey, CancellationToken cancel) =>
         WriteAsync(node, key, "APPEND", item, idempotencyKey, cancel);
 
     /// <summary>The list under a key; null when there is none.</summary>
-    /// <param name="isLocal">What this node has itself, without asking the others.</param>
-    /// <exception cref="TrialEndedException">It cannot be read.</exception>
+    /// <param name="isLocal">Whether to read the node's local state, without a quorum.</param>
+    /// <exception cref="TrialEndedException">The read failed.</exception>
     public async Task<IReadOnlyList<string>?> ReadAsync(string node, string key, bool isLocal, CancellationToken cancel)
     {
         var path = $"/v1/kv/{Uri.EscapeDataString(key)}{(isLocal ? "?consistency=local" : "")}";
@@ -76,7 +76,7 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
         };
     }
 
-    /// <summary>Takes away what the experiments wrote, as far as that is possible now.</summary>
+    /// <summary>Deletes the experiments' keys, on a best-effort basis.</summary>
     public async Task ForgetAsync(string prefix, CancellationToken cancel)
     {
         var step = new JsonObject { ["delete"] = new JsonObject { ["prefix"] = prefix } };

@@ -3,20 +3,20 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>One write and what its client heard.</summary>
-/// <param name="Node">Where it was sent first.</param>
-/// <param name="Begun">Since the experiment began.</param>
-/// <param name="Ended">When its answer came, or the client gave up.</param>
+/// <summary>One write, and its outcome as seen by the client.</summary>
+/// <param name="Node">The node of the first attempt.</param>
+/// <param name="Begun">The start time, measured from the beginning of the experiment.</param>
+/// <param name="Ended">When the response arrived or the client gave up.</param>
 internal sealed record TestWrite(
     string Node, string Key, string Item, TimeSpan Begun, TimeSpan Ended, WriteOutcome Outcome, string Reason);
 
 /// <summary>
-/// Clients that write to every node without a break: each write adds a text of its own to a list, so that what is
-/// missing, and what is there twice, can be seen afterwards.
+/// Runs one continuously writing client per node. Each write appends a unique item to a list, so that lost and
+/// duplicated writes can be detected afterwards.
 /// </summary>
 internal sealed class TestWriter
 {
-    /// <summary>Writes under way on one node; beyond that its client waits.</summary>
+    /// <summary>The maximum number of writes in flight per client.</summary>
     private const int WaitingMax = 200;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -35,7 +35,7 @@ internal sealed class TestWriter
         (_cluster, _clock, _prefix, _keepsTrying, _cancel) = (cluster, clock, prefix, keepsTrying, cancel);
     }
 
-    /// <summary>All that have ended, in that order.</summary>
+    /// <summary>The finished writes, in order of completion.</summary>
     public IReadOnlyList<TestWrite> Writes
     {
         get
@@ -66,7 +66,7 @@ internal sealed class TestWriter
         return writer;
     }
 
-    /// <summary>Ends the clients of some nodes, and waits for the answers to what they sent.</summary>
+    /// <summary>Stops the clients of the given nodes, and waits for their writes in flight.</summary>
     public async Task StopAsync(IEnumerable<string> nodes)
     {
         var clients = nodes.Where(_clients.ContainsKey).Select(node => _clients[node]).ToArray();
@@ -109,7 +109,7 @@ internal sealed class TestWriter
         await Task.WhenAll(underWay).ConfigureAwait(false);
     }
 
-    /// <param name="stop">Ends the attempts, not the one under way: its answer counts.</param>
+    /// <param name="stop">Stops further retries. The attempt in flight still completes.</param>
     private async Task WriteAsync(string node, string item, CancellationToken stop)
     {
         var (key, begun) = (KeyOf(node), _clock.Elapsed);

@@ -5,8 +5,8 @@ using System.Text;
 namespace Kvorum.Harness.Report;
 
 /// <summary>
-/// An experiment as a picture (SVG): a lane for each node with its role and term, the time in which the network was
-/// split as a band behind them, and each write as a mark. Shapes say the same as colours.
+/// Draws an experiment as an SVG chart, with a lane for each node's role and term, a band for each partition and a
+/// marker for each write. Markers differ in shape as well as colour.
 /// </summary>
 internal sealed class Timeline
 {
@@ -38,7 +38,7 @@ internal sealed class Timeline
         </style>
         """;
 
-    /// <summary>A line, a cross and a ring.</summary>
+    /// <summary>The marker for each write outcome: a line, a cross or a ring.</summary>
     private static readonly (WriteOutcome Outcome, string Kind, string Shape, string Text)[] Marks =
     [
         (WriteOutcome.Acknowledged, "acknowledged", "v11", "write acknowledged"),
@@ -134,7 +134,7 @@ internal sealed class Timeline
         }
     }
 
-    /// <summary>Numbered as in the text.</summary>
+    /// <summary>Draws a vertical line for each step, numbered as in the report's text.</summary>
     private void DrawDeeds()
     {
         var last = double.MinValue;
@@ -142,7 +142,7 @@ internal sealed class Timeline
         {
             var x = X(_result.Deeds[i].At);
             Add($"""<path class="deed" d="M{x:0.#} {Top - 12}V{_bottom}"/>""");
-            last = Math.Max(x - 3, last + 15); // Numbers of what was done at once stand beside each other.
+            last = Math.Max(x - 3, last + 15); // Keep the labels of nearly simultaneous steps from overlapping.
             AddText(last, Top - 16, "small", (i + 1).ToString(CultureInfo.InvariantCulture));
         }
     }
@@ -170,7 +170,7 @@ internal sealed class Timeline
     private static string TitleOf(string node, RoleSpan span) =>
         $"{node}: {span.Role} in term {span.Term}, {Trial.Seconds(span.From)} to {Trial.Seconds(span.To)}";
 
-    /// <summary>The longest first; the first that fits is taken.</summary>
+    /// <summary>The possible labels of a span, longest first. The first that fits is used.</summary>
     private static string[] WordsOf(RoleSpan span) => span.Role is "stopped" or NodeWatch.Unreachable
         ? [span.Role]
         : [$"{span.Role}, term {span.Term}", $"term {span.Term}", $"{span.Term}"];
@@ -178,7 +178,7 @@ internal sealed class Timeline
     private void AddText(double x, double y, string kind, string text) =>
         Add($"""<text class="{kind}" x="{x:0.#}" y="{y:0.#}">{Escaped(text)}</text>""");
 
-    /// <summary>The caller closes it.</summary>
+    /// <summary>Starts a rect element, which the caller must close.</summary>
     private void AddBox(string kind, double x, double y, double width, double height) => _svg.Append(Trial.Text(
         $"""<rect class="{kind}" x="{x:0.#}" y="{y:0.#}" width="{width:0.#}" height="{height:0.#}" """));
 

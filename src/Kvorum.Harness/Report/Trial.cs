@@ -4,29 +4,31 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>Something an experiment expects, and what was seen instead or as well.</summary>
+/// <summary>An experiment's expectation, and the actual observation.</summary>
 internal sealed record Expectation(string Expected, string Seen, bool IsMet);
 
-/// <summary>What was done, and when.</summary>
+/// <summary>A step that an experiment performed, with its time.</summary>
 internal sealed record Deed(TimeSpan At, string Text);
 
-/// <summary>A time in which nothing got from one group of nodes to another.</summary>
-/// <param name="To">Null while it lasts.</param>
+/// <summary>A period in which the network was partitioned.</summary>
+/// <param name="To">The end; null while the partition lasts.</param>
 internal sealed record Split(TimeSpan From, TimeSpan? To, IReadOnlyList<IReadOnlyList<string>> Groups);
 
-/// <summary>One experiment under way: what it does, what it sees, and what it makes of that.</summary>
+/// <summary>
+/// One run of an experiment. It injects the faults, and records steps, expectations and measurements.
+/// </summary>
 internal sealed class Trial : IAsyncDisposable
 {
-    /// <summary>The figure that every experiment with writes has.</summary>
+    /// <summary>The name of the measurement that counts an experiment's writes by outcome.</summary>
     public const string WritesFigure = "Writes";
 
-    /// <summary>An election takes a second or two; a busy machine gets more.</summary>
+    /// <summary>The time limit for an election. One takes a second or two, but the machine may be busy.</summary>
     public static readonly TimeSpan LeaderMax = TimeSpan.FromSeconds(15);
 
-    /// <summary>After faults have ended, how long until all nodes are equal again.</summary>
+    /// <summary>The time limit for all nodes to converge after the faults have ended.</summary>
     public static readonly TimeSpan HealedMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>Long enough for an election that was not called for to show itself.</summary>
+    /// <summary>An observation period that is long enough to reveal an unwanted election.</summary>
     public static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2.5);
 
     private readonly IFaultDriver _faults;
@@ -39,7 +41,7 @@ internal sealed class Trial : IAsyncDisposable
     private readonly HashSet<string> _killed = new(StringComparer.Ordinal);
     private TestWriter? _writer;
 
-    /// <param name="prefix">Of all keys that it writes.</param>
+    /// <param name="prefix">The prefix of all keys that the experiment writes.</param>
     public Trial(TestCluster cluster, IFaultDriver faults, string prefix, CancellationToken cancel)
     {
         (Cluster, _faults, Prefix, Cancel) = (cluster, faults, prefix, cancel);
@@ -56,7 +58,7 @@ internal sealed class Trial : IAsyncDisposable
 
     public NodeWatch Watch { get; }
 
-    /// <summary>Since the experiment began.</summary>
+    /// <summary>The time since the experiment began.</summary>
     public TimeSpan Now => _clock.Elapsed;
 
     public IReadOnlyList<Deed> Deeds => _deeds;
@@ -72,10 +74,10 @@ internal sealed class Trial : IAsyncDisposable
     public static string Seconds(TimeSpan time) =>
         string.Create(CultureInfo.InvariantCulture, $"{time.TotalSeconds:0.0} s");
 
-    /// <summary>In order.</summary>
+    /// <summary>Formats node names as a sorted, comma-separated list.</summary>
     public static string Names(IEnumerable<string> nodes) => string.Join(", ", nodes.Order(StringComparer.Ordinal));
 
-    /// <summary>Numbers with a point, wherever this runs.</summary>
+    /// <summary>Formats text with the invariant culture.</summary>
     public static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     public void Did(string text) => _deeds.Add(new Deed(Now, text));
@@ -91,7 +93,7 @@ internal sealed class Trial : IAsyncDisposable
 
     public async Task PartitionAsync(params IReadOnlyList<string>[] groups)
     {
-        _splits.Add(new Split(Now, null, groups)); // Before it is so: half of it must be healed, too.
+        _splits.Add(new Split(Now, null, groups)); // Record it first, so that a partly applied one is healed too.
         await _faults.PartitionAsync(groups, Cancel).ConfigureAwait(false);
         Did($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
     }
@@ -131,10 +133,10 @@ internal sealed class Trial : IAsyncDisposable
         _killed.ExceptWith(nodes);
     }
 
-    /// <summary>The one leader whom all of the nodes follow, in one term.</summary>
-    /// <param name="among">Null: all nodes.</param>
-    /// <param name="above">Only a leader in a higher term than this will do.</param>
-    /// <exception cref="TrialEndedException">There is none in time.</exception>
+    /// <summary>Waits until the nodes agree on one leader and term, and returns the leader's status.</summary>
+    /// <param name="among">The nodes that must agree; null for all.</param>
+    /// <param name="above">The term that the leader's term must exceed.</param>
+    /// <exception cref="TrialEndedException">The nodes did not agree in time.</exception>
     public async Task<NodeReport> LeaderAsync(IReadOnlyCollection<string>? among = null, ulong above = 0)
     {
         var nodes = among ?? Nodes;
@@ -154,8 +156,8 @@ internal sealed class Trial : IAsyncDisposable
         return leader ?? throw new InvalidOperationException("The condition holds only with a leader.");
     }
 
-    /// <summary>Waits until all nodes have committed and applied the same, with the same hash.</summary>
-    /// <exception cref="TrialEndedException">They have not in time.</exception>
+    /// <summary>Waits until all nodes have the same commit index, applied index and state hash.</summary>
+    /// <exception cref="TrialEndedException">The nodes did not converge in time.</exception>
     public async Task<IReadOnlyDictionary<string, NodeReport>> SettledAsync()
     {
         return await Watch.UntilAsync(
@@ -167,11 +169,11 @@ internal sealed class Trial : IAsyncDisposable
             ?? throw await EndedAsync($"the same state on all nodes within {Seconds(HealedMax)}").ConfigureAwait(false);
     }
 
-    /// <summary>The end of an experiment that waited in vain, with what the nodes say instead.</summary>
+    /// <summary>Creates the exception for a wait that timed out, with the nodes' current states.</summary>
     public async Task<TrialEndedException> EndedAsync(string expected) =>
         new(expected, await PictureAsync().ConfigureAwait(false));
 
-    /// <summary>"n1 leader in term 3, n2 unreachable".</summary>
+    /// <summary>Describes the current role, term, leader and commit index of every node.</summary>
     public async Task<string> PictureAsync()
     {
         var reports = await Task.WhenAll(Nodes.Select(node => Cluster.SeeAsync(node, Cancel))).ConfigureAwait(false);
@@ -181,7 +183,7 @@ internal sealed class Trial : IAsyncDisposable
                 + $"committed {report.CommitIndex}"));
     }
 
-    /// <summary>What must hold whatever is done, and an end to everything that is still broken.</summary>
+    /// <summary>Stops the writers, checks that no term had two leaders, and heals any remaining faults.</summary>
     public async Task FinishAsync()
     {
         if (_writer is { } writer)
@@ -200,8 +202,7 @@ internal sealed class Trial : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends what is still broken, also after an experiment that ended in its middle or was interrupted: the cluster is
-    /// not left in pieces.
+    /// Heals all remaining faults. It ignores cancellation, so an interrupted experiment leaves a healthy cluster too.
     /// </summary>
     public async Task HealAsync()
     {

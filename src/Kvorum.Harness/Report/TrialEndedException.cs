@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Report;
 
-/// <summary>An experiment cannot go on, because something was not as expected; that is its result.</summary>
+/// <summary>Ends an experiment that cannot continue. It is reported as an unmet expectation.</summary>
 internal sealed class TrialEndedException(string expected, string seen)
     : Exception($"expected {expected}, seen: {seen}")
 {

@@ -3,7 +3,7 @@ using Kvorum.Commands;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>What is left of an experiment: all that the report tells.</summary>
+/// <summary>The results of a finished experiment, as shown in the report.</summary>
 internal sealed record TrialResult
 {
     public required Experiment Experiment { get; init; }
@@ -20,15 +20,15 @@ internal sealed record TrialResult
 
     public required IReadOnlyList<TestWrite> Writes { get; init; }
 
-    /// <summary>By name, in order.</summary>
+    /// <summary>Each node's roles over time, sorted by node name.</summary>
     public required IReadOnlyList<(string Node, IReadOnlyList<RoleSpan> Spans)> Lanes { get; init; }
 
-    /// <summary>Everything expected was seen.</summary>
+    /// <summary>Whether all expectations were met.</summary>
     public bool IsAsExpected => Expectations.Count > 0 && Expectations.All(expectation => expectation.IsMet);
 
     public string Verdict => IsAsExpected ? "as expected" : "NOT as expected";
 
-    /// <summary>Runs an experiment to its end, and leaves a whole cluster, whatever happens in it.</summary>
+    /// <summary>Runs an experiment and heals its faults afterwards, even if it fails or is cancelled.</summary>
     public static async Task<TrialResult> OfAsync(Experiment experiment, Trial trial)
     {
         try

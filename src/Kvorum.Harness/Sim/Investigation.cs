@@ -4,15 +4,15 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Makes of a failing seed what a person needs: a replay line, a small scenario, a page.</summary>
+/// <summary>Turns a failing seed into a replay command, a shrunk scenario file and a history page.</summary>
 /// <param name="directory">Where the files go.</param>
-/// <param name="workers">How many runs at a time while it shrinks.</param>
+/// <param name="workers">The number of parallel runs during shrinking.</param>
 /// <param name="scenario">Name or file of the scenario that ran instead of a seed.</param>
-/// <param name="wishes">Options that replaced what the seed drew, as they were said.</param>
+/// <param name="wishes">The command-line options that overrode the seed's settings.</param>
 internal sealed class Investigation(
     string directory, bool isShrinking, int workers, string? scenario = null, string wishes = "")
 {
-    /// <summary>Shrinking ends with what it has after this long.</summary>
+    /// <summary>The time limit for shrinking.</summary>
     private static readonly TimeSpan ShrinkMax = TimeSpan.FromMinutes(1);
 
     public Finding Make(SimResult failure, CancellationToken cancel)
@@ -31,7 +31,7 @@ internal sealed class Investigation(
         Directory.CreateDirectory(directory);
         var name = scenario is null
             ? $"kvorum-sim-{seed}"
-            : Path.GetFileNameWithoutExtension(scenario) + "-shrunk"; // Never over the scenario itself.
+            : Path.GetFileNameWithoutExtension(scenario) + "-shrunk"; // Never overwrite the original scenario.
         var file = Path.Combine(directory, name + ".txt");
         var rule = failure.Violation!.Rule;
         var story = new[] { $"Violates {rule}: {smallest.Violation!.Explanation}" };
@@ -47,7 +47,7 @@ internal sealed class Investigation(
     private string Replay(string seed) =>
         scenario is null ? $"kvorum sim --seed {seed}{wishes}" : $"kvorum sim --scenario {scenario}";
 
-    /// <summary>What a judge said, or the broken rule as if a judge had said it.</summary>
+    /// <summary>Returns the failing history check's verdict, or wraps a violated invariant in one.</summary>
     private static Verdict VerdictOf(SimResult result)
     {
         var violation = result.Violation!;

@@ -6,12 +6,12 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Tries the judges themselves, one after the other.</summary>
+/// <summary>'kvorum verify judges': validates each history checker in turn.</summary>
 internal sealed class JudgeRun(ulong seed, long histories)
 {
     public const long HistoriesMax = 1_000_000_000;
 
-    /// <returns>The exit code: done when no judge made a mistake in as many histories as were asked for.</returns>
+    /// <returns>The exit code: success if every checker judged all requested histories correctly.</returns>
     public async Task<int> RunAsync(string format, CancellationToken cancel)
     {
         if (format == OutputFormat.Table)

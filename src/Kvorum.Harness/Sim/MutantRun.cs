@@ -7,13 +7,13 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Hunts the seeded bugs of a build made with -p:Mutants=true, one after the other.</summary>
-/// <param name="seed">The first seed of each hunt.</param>
-/// <param name="seedsMax">Seeds per bug; null: as many as the bug may survive.</param>
-/// <param name="timeMax">For each bug; null: none.</param>
+/// <summary>Searches for a failing seed for each seeded bug in turn. Requires a build with -p:Mutants=true.</summary>
+/// <param name="seed">The first seed of each search.</param>
+/// <param name="seedsMax">The maximum number of seeds per bug; null for each bug's own limit.</param>
+/// <param name="timeMax">The time limit per bug; null for none.</param>
 internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, int workers)
 {
-    /// <returns>The exit code: done when every bug was found.</returns>
+    /// <returns>The exit code: success if every bug was found.</returns>
     public async Task<int> RunAsync(string? only, string format, CancellationToken cancel)
     {
         var rows = new List<(Mutant Mutant, MutantVerdict Verdict, TimeSpan Time)>();
@@ -35,7 +35,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
             var verdict = await HuntAsync(mutant, cancel).ConfigureAwait(false);
             if (verdict.Violation is null && cancel.IsCancellationRequested)
             {
-                break; // It was not given its seeds: that says nothing about it.
+                break; // An interrupted search is inconclusive.
             }
 
             DemandInnocence(verdict);
@@ -61,7 +61,9 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
         return killed == wanted.Count ? ExitCode.Done : ExitCode.Failed;
     }
 
-    /// <summary>Without the seeded bug the same seed must show nothing, or it is not the bug that was found.</summary>
+    /// <summary>
+    /// Throws if the seed also fails without the seeded bug, because it has then found a different bug.
+    /// </summary>
     private static void DemandInnocence(MutantVerdict verdict)
     {
         if (verdict.Seed is { } found && Simulation.Run(Simulation.Plan(found)).Violation is { } own)
@@ -97,8 +99,8 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
         }
     }
 
-    /// <summary>The seeded bugs of a list such as 1-24,31; all without one.</summary>
-    /// <exception cref="CommandFailedException">This build has none.</exception>
+    /// <summary>Parses a list of bug numbers such as 1-24,31. Null selects all seeded bugs.</summary>
+    /// <exception cref="CommandFailedException">This build has no seeded bugs.</exception>
     public static List<Mutant> Wanted(string? list, string command)
     {
         if (!MutantCatalog.IsBuiltIn)

@@ -47,7 +47,7 @@ internal sealed class ProcessComparison(ulong seed, long seeds, int workers)
         return isEqual;
     }
 
-    /// <summary>Before any seed runs here: the other build has to answer with the hash of one.</summary>
+    /// <summary>Checks that the other build can run a seed, before the long comparison starts.</summary>
     private async Task CheckAsync(string otherBuild, CancellationToken cancel)
     {
         if (!File.Exists(otherBuild)

@@ -5,15 +5,18 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Shrinks the first failing seed of each seeded bug, and tells how small it became and how fast.</summary>
-/// <param name="seed">The first seed of each hunt.</param>
-/// <param name="directory">Where the scenarios go; null: nowhere.</param>
+/// <summary>
+/// Shrinks the first failing seed of each seeded bug, and reports the resulting size and the time taken.
+/// </summary>
+/// <param name="seed">The first seed to try for each bug.</param>
+/// <param name="directory">The directory for the shrunk scenarios; null to write none.</param>
 /// <param name="isForMuseum">
-/// Only plans under which the shipped code shows nothing. One run at a time: which bug is on is the process's affair.
+/// Whether to accept only plans that pass without the bug. Runs are then serial, because the active bug is
+/// process-wide.
 /// </param>
 internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, string? directory, bool isForMuseum)
 {
-    /// <returns>The exit code: done when every failure became readable in time.</returns>
+    /// <returns>The exit code: success if every plan reached the target size in time.</returns>
     public int Run(string? only, CancellationToken cancel)
     {
         var wanted = MutantRun.Wanted(only, "shrinking");
@@ -81,7 +84,9 @@ internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, strin
         return (faults, operations, seconds);
     }
 
-    /// <summary>With the bug and, when that shows it, without.</summary>
+    /// <summary>
+    /// Runs a plan with the seeded bug, and keeps its violation only if the plan passes without the bug.
+    /// </summary>
     private static SimResult RunBoth(Mutant mutant, string rule, SimPlan plan, long end)
     {
         var result = Simulation.RunUntil(plan, end);

@@ -4,7 +4,7 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>'kvorum sim': clusters in virtual time, with faults drawn from seeds, judged after each.</summary>
+/// <summary>'kvorum sim': simulates clusters under faults drawn from seeds, and checks each run.</summary>
 internal static class SimCommand
 {
     private const long SeedsDefault = 100;
@@ -131,7 +131,7 @@ internal static class SimCommand
     private static SimPlan OnChosenDisk(ParseResult parsed, SimPlan plan) =>
         parsed.GetValue(WindowsDisk) ? plan with { Settings = plan.Settings with { HasWindowsDisk = true } } : plan;
 
-    /// <summary>What must be said again to see a seed again.</summary>
+    /// <summary>Formats the options that must be repeated to reproduce a seed's run.</summary>
     private static string Wishes(ParseResult parsed) => string.Concat(
         new[] { Nodes, Rate }.Where(option => parsed.GetValue(option) is not null)
             .Select(option => $" {option.Name} {parsed.GetValue(option)}"))

@@ -33,19 +33,19 @@ internal sealed class SimOptions
         DefaultValueFactory = _ => ".",
     };
 
-    /// <summary>All of them: for commands that look into what failed.</summary>
+    /// <summary>Adds all options, for commands that write files about failures.</summary>
     public void AddTo(Command command) => Add(command, [_seed, _seeds, _minutes, _workers, _output, _directory]);
 
-    /// <summary>For a hunt, which leaves no files.</summary>
+    /// <summary>Adds all options except the output directory, for the search for seeded bugs.</summary>
     public void AddHuntTo(Command command) => Add(command, [_seed, _seeds, _minutes, _workers, _output]);
 
-    /// <summary>For a comparison, which runs all its seeds.</summary>
+    /// <summary>Adds the options for a comparison, which has no time limit or output directory.</summary>
     public void AddSeedsTo(Command command) => Add(command, [_seed, _seeds, _workers, _output]);
 
-    /// <summary>Only the first seed and the form of the output.</summary>
+    /// <summary>Adds only --seed and --output.</summary>
     public void AddSeedTo(Command command) => Add(command, [_seed, _output]);
 
-    /// <summary>Only the first seed and the threads.</summary>
+    /// <summary>Adds only --seed and --workers.</summary>
     public void AddSearchTo(Command command) => Add(command, [_seed, _workers]);
 
     public bool HasSeed(ParseResult parsed) => parsed.GetValue(_seed) is not null;
@@ -60,7 +60,7 @@ internal sealed class SimOptions
     {
         if (parsed.GetValue(_seed) is not { } text)
         {
-            // Short enough to read out, large enough never to come again.
+            // Short enough to read out, and unlikely to overlap with an earlier sweep.
             return (ulong)RandomNumberGenerator.GetInt32(int.MaxValue) * 1_000;
         }
 
@@ -71,7 +71,7 @@ internal sealed class SimOptions
             : throw new UsageException($"--seed: expected a 64-bit number, decimal or 0x…, found '{text}'");
     }
 
-    /// <summary>Null when not given.</summary>
+    /// <summary>The value of --seeds; null if the option is absent.</summary>
     public long? Seeds(ParseResult parsed) => Number(parsed, _seeds, SeedsMax);
 
     public TimeSpan? Time(ParseResult parsed) =>

@@ -5,10 +5,10 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>What a sweep came to: for a person, or as one JSON document.</summary>
+/// <summary>Prints a sweep's results as text or JSON.</summary>
 internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, string format)
 {
-    /// <summary>Names of faults and marks printed before "…"; JSON has all.</summary>
+    /// <summary>The maximum number of fault or coverage counters in the text output. JSON includes all.</summary>
     private const int NamesMax = 12;
 
     public void Print(SweepTotals totals, TimeSpan elapsed, IReadOnlyList<Finding> findings)
@@ -103,9 +103,9 @@ internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, s
     };
 }
 
-/// <summary>A failing seed, with what was made of it.</summary>
-/// <param name="Result">Of the seed itself.</param>
-/// <param name="Smallest">Of the smallest plan found that breaks the same rule; the same when not shrunk.</param>
+/// <summary>A failing seed, with its shrunk plan and the files written for it.</summary>
+/// <param name="Result">The seed's original result.</param>
+/// <param name="Smallest">The result of the shrunk plan, or the original result if it was not shrunk.</param>
 /// <param name="Replay">The command that runs the seed again.</param>
 /// <param name="ScenarioFile">The smallest plan as text; null when not written.</param>
 /// <param name="PageFile">The smallest plan's history as a page; null when not written.</param>

@@ -5,9 +5,7 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>
-/// Tells on stderr how far a sweep is: with a bar on a terminal, by a new line now and then elsewhere.
-/// </summary>
+/// <summary>Reports a sweep's progress on stderr: as a bar on a terminal, and otherwise as periodic lines.</summary>
 internal sealed class SimProgress : IDisposable
 {
     private static readonly TimeSpan OnTerminal = TimeSpan.FromMilliseconds(200);
@@ -48,7 +46,7 @@ internal sealed class SimProgress : IDisposable
         _line.Dispose();
     }
 
-    /// <summary>"1 d 3 h", "12 min 5 s", "3.2 s".</summary>
+    /// <summary>Formats a duration, such as "1 d 3 h", "12 min 5 s" or "3.2 s".</summary>
     public static string Text(double seconds)
     {
         var time = TimeSpan.FromSeconds(seconds);
@@ -64,7 +62,9 @@ internal sealed class SimProgress : IDisposable
 
     public static string Text(long number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
-    /// <summary>By seeds or by time, whichever is nearer to its end; nothing when there is none.</summary>
+    /// <summary>
+    /// Draws the progress toward the seed or time limit, whichever is closer; empty if there is no limit.
+    /// </summary>
     private string Bar()
     {
         var bySeeds = _seedsWanted is { } wanted ? (double)_sweep.Totals.Seeds / wanted : 0;
@@ -84,7 +84,7 @@ internal sealed class SimProgress : IDisposable
             + $"{totals.Marks.Count} coverage points, {totals.Failures.Count} violations";
     }
 
-    /// <summary>A long sweep does not keep what it found to itself until its end.</summary>
+    /// <summary>Prints new failures while the sweep runs, and a progress line if there is no bar.</summary>
     private void Look()
     {
         var failures = _sweep.Totals.Failures;
@@ -97,7 +97,7 @@ internal sealed class SimProgress : IDisposable
 
             for (; _told < failures.Count; _told++)
             {
-                var violation = failures[_told].Violation!; // Otherwise it would be no failure.
+                var violation = failures[_told].Violation!; // Every failure has a violation.
                 _line.Say(
                     $"{_what}: seed {failures[_told].Plan.Seed} breaks {violation.Rule}: {violation.Explanation}");
             }

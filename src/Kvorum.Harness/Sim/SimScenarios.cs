@@ -5,12 +5,12 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Scenarios: the museum's by name, others by file.</summary>
+/// <summary>Lists the built-in scenarios, and loads scenarios by name or from files.</summary>
 internal static class SimScenarios
 {
     private const int FileBytesMax = 64 << 20;
 
-    /// <summary>Prints the museum: a name and a title per line.</summary>
+    /// <summary>Prints the name and title of each built-in scenario.</summary>
     public static void Print()
     {
         var width = Museum.Names.Max(name => name.Length);
@@ -20,7 +20,10 @@ internal static class SimScenarios
         }
     }
 
-    /// <summary>Reads the plan of a scenario, its seeded bug switched on; a file goes before a name.</summary>
+    /// <summary>
+    /// Loads a plan from a file, activating any seeded bug that it sets, or else from the built-in scenario of that
+    /// name.
+    /// </summary>
     public static SimPlan Read(string nameOrFile)
     {
         nameOrFile = PathArgument.Read("--scenario", nameOrFile);

@@ -10,7 +10,7 @@ internal sealed class SweepRun(SweepOptions options, Func<ulong, SimPlan> plan, 
     /// <summary>How a plan is run.</summary>
     public Func<SimPlan, SimResult> Run { get; init; } = static wanted => Simulation.Run(wanted);
 
-    /// <returns>The totals, however it ended, and how long it took.</returns>
+    /// <returns>The totals, even after an early stop, and the elapsed time.</returns>
     public async Task<(SweepTotals Totals, TimeSpan Elapsed)> RunAsync(string what, CancellationToken cancel)
     {
         var sweep = new SeedSweep(options, plan, Run) { OnSeed = OnSeed };

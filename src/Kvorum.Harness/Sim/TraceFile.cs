@@ -7,7 +7,7 @@ namespace Kvorum.Harness.Sim;
 /// <summary>Where 'sim --trace' writes one run: a recording, or plain text when the name ends in ".txt".</summary>
 internal sealed class TraceFile(FileStream file, bool isText, string? scenario) : IDisposable
 {
-    /// <summary>Null when no trace is wanted.</summary>
+    /// <summary>Creates the trace file; returns null if no path is given.</summary>
     public static TraceFile? Open(string? path, long count, string? scenario)
     {
         if (path is null)

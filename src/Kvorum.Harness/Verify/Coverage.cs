@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Something that a run verifies, and how much of it a pass requires.</summary>
+/// <summary>A kind of event that a run verifies, and the minimum count required to pass.</summary>
 internal sealed record Coverage(string Name, int Min)
 {
     public static readonly Coverage GrpcOperations = new("gRPC operations", 50);
@@ -18,7 +18,7 @@ internal sealed record Coverage(string Name, int Min)
         .. settings.OldProgram is null ? [] : new[] { Upgrades, Rollbacks },
     ];
 
-    /// <summary>Why a run without an anomaly still does not pass.</summary>
+    /// <summary>Lists the coverage requirements that a run has missed. Any of them makes it inconclusive.</summary>
     public static IEnumerable<string> Gaps(VerifySettings settings, RunStatistics statistics)
     {
         var verified = statistics.Rounds.FindAll(round => round.IsVerified);

@@ -8,7 +8,7 @@ namespace Kvorum.Harness.Verify;
 /// <summary>Checks that the nodes and 'kvorum doctor' report a lasting fault, and nothing once it is healed.</summary>
 internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics statistics, CancellationToken cancel)
 {
-    /// <summary>A diagnosis is due in ten seconds; the rest allows for a busy machine.</summary>
+    /// <summary>The time limit for a diagnosis: the expected ten seconds, plus a margin for a busy machine.</summary>
     private const double DiagnosisSecondsMax = 25;
 
     private static readonly TimeSpan ResponseMax = TimeSpan.FromSeconds(1);
@@ -23,9 +23,11 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     /// <summary>Whether a fault with these codes has been diagnosed in this run.</summary>
     public bool HasSeen(string[] codes) => _diagnosed.Contains(codes[0]);
 
-    /// <summary>Waits until a node's self-check, and the doctor with one of the codes, name the target.</summary>
+    /// <summary>
+    /// Waits until both a node's self-check and the doctor report a target. The doctor must use one of the given codes.
+    /// </summary>
     /// <param name="since">Started when the fault was injected.</param>
-    /// <param name="isHarmless">Whether, given the leader's name, the fault affects nobody.</param>
+    /// <param name="isHarmless">Given the leader's name, returns whether the fault has no effect to diagnose.</param>
     public async Task RequireAsync(
         LocalNode[] targets, string[] codes, Stopwatch since, Predicate<string>? isHarmless = null)
     {
@@ -47,7 +49,9 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
             && now.Answered.Any(node => node.SelfCheck?.Problems.Any(IsAbout) is true);
     }
 
-    /// <summary>A slow disk is the machine's, and no injected fault.</summary>
+    /// <summary>
+    /// Waits until the doctor reports no problem. A slow disk is ignored, because it is not an injected fault.
+    /// </summary>
     public async Task RequireHealthyAsync()
     {
         await AwaitAsync(

@@ -4,12 +4,14 @@ using Kvorum.Client;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Liveness checks: retries what a healthy cluster must eventually do.</summary>
+/// <summary>Liveness checks, which retry an operation until it succeeds or a time limit passes.</summary>
 internal static class Eventually
 {
     public const double SecondsMax = 120;
 
-    /// <summary>No attempt counts for more, so that a stall of the whole machine does not use up the limit.</summary>
+    /// <summary>
+    /// The most time that one attempt is charged, so that a stall of the whole machine does not use up the limit.
+    /// </summary>
     private const double AttemptSecondsMax = 5;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(150);
@@ -20,7 +22,7 @@ internal static class Eventually
     public static Task TrueAsync(string goal, Func<bool> condition, CancellationToken cancel) =>
         GetAsync(goal, () => Task.FromResult(condition()), cancel, isMet => isMet);
 
-    /// <param name="goal">Completes "timed out waiting for".</param>
+    /// <param name="goal">The text that follows "waiting for" in the timeout message.</param>
     public static async Task<T> GetAsync<T>(
         string goal, Func<Task<T>> attempt, CancellationToken cancel, Predicate<T>? accepts = null,
         double secondsMax = SecondsMax)

@@ -11,10 +11,12 @@ internal sealed class FaultInjector(
     ProcessCluster cluster, VerifySettings settings, DiagnosisCheck diagnosis, LocalNode target, Random random,
     CancellationToken cancel)
 {
-    /// <summary>A fault that is to last this long stays until it is diagnosed.</summary>
+    /// <summary>A fault with at least this duration is kept until it has been diagnosed.</summary>
     private static readonly TimeSpan LastingMin = TimeSpan.FromSeconds(6);
 
-    /// <summary>A quarter of the faults outlast the request timeout, which leaves outcomes unknown.</summary>
+    /// <summary>
+    /// The fault's duration. A quarter of the faults outlast the request timeout, to produce unknown outcomes.
+    /// </summary>
     private readonly TimeSpan _duration =
         TimeSpan.FromMilliseconds(random.Next(4) == 0 ? random.Next(6_000, 9_000) : random.Next(1_000, 4_000));
 
@@ -53,7 +55,7 @@ internal sealed class FaultInjector(
     }
 
     /// <param name="codes">The findings that describe the fault; none if the defaults tolerate it.</param>
-    /// <param name="isLink">The fault is on a link, which matters only if one end leads.</param>
+    /// <param name="isLink">Whether the fault is on a link, which matters only if one end is the leader.</param>
     private async Task HoldAsync(string[] codes, bool isLink = false)
     {
         var since = Stopwatch.StartNew();
@@ -83,7 +85,7 @@ internal sealed class FaultInjector(
 
     private async Task PauseAsync()
     {
-        // A stopped node cannot notice that this process was killed. The shell does, and resumes it.
+        // A paused node cannot notice if this process is killed, so a helper shell resumes it in that case.
         var script = $"trap '' INT TERM HUP; read -r line || kill -CONT {target.Pid}";
         using var guard = OperatingSystem.IsWindows()
             ? null // Windows kills the node with this process.
@@ -102,7 +104,7 @@ internal sealed class FaultInjector(
 
     private async Task UseLabAsync(string kind, string fields, string[] codes, bool isLink = false)
     {
-        // The expiry covers a timed-out request that takes effect after the heal.
+        // Let the fault expire, in case a timed-out request takes effect after the heal.
         var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":60}""";
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/faults", fault, cancel);
         await HoldAsync(codes, isLink);

@@ -12,8 +12,9 @@ internal static class FaultSchedule
     ];
 
     /// <summary>
-    /// Shuffled passes over the faults; the first at each cluster version always completes. With an old program, each
-    /// pass begins with a rollback and an upgrade, until the upgrade is finalized in the second half of the run.
+    /// Yields shuffled passes over the faults. The first pass at each cluster version completes even after the time
+    /// limit. When testing an upgrade, each pass begins with a rollback and an upgrade, until the upgrade is finalized
+    /// in the second half of the run.
     /// </summary>
     public static IEnumerable<string> Of(VerifySettings settings, Func<TimeSpan> elapsed)
     {

@@ -8,8 +8,8 @@ internal static class HistoryCheck
     private const int WatchClient = 99;
 
     /// <summary>
-    /// Appends one operation per revision. A change under the round's prefix becomes a read, so that the events must
-    /// match what the clients wrote. Any other change becomes a write, which accounts for its revision.
+    /// Adds the watch events to a history, as one operation per revision. A change under the round's prefix becomes a
+    /// read, so it must match the clients' writes. Any other change becomes a write that accounts for its revision.
     /// </summary>
     public static IReadOnlyList<Operation> WithEvents(
         IReadOnlyList<Operation> history, IEnumerable<WatchEvent> events, string prefix)
@@ -28,7 +28,7 @@ internal static class HistoryCheck
         })];
     }
 
-    /// <summary>The worst verdict on a result of <see cref="WithEvents"/>.</summary>
+    /// <summary>Runs all checkers on a history from <see cref="WithEvents"/>, and returns the worst verdict.</summary>
     /// <param name="revision">The last revision of the previous round.</param>
     public static Verdict Run(IReadOnlyList<Operation> history, long revision)
     {

@@ -8,7 +8,9 @@ using Step = Kvorum.Simulator.Step;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Sends an operation and stores what the response says in its steps. A comparison comes first.</summary>
+/// <summary>
+/// Sends an operation and stores the observed results in its steps. Any comparison must be the first step.
+/// </summary>
 internal static class KeyRequests
 {
     public static async Task<Result> SendGrpcAsync(KvorumClient client, Step[] steps, CancellationToken cancel)

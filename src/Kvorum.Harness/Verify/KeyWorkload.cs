@@ -5,11 +5,16 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>One round's concurrent reads, writes and transactions, on keys of its own, and their history.</summary>
+/// <summary>
+/// Runs one round's concurrent reads, writes and transactions under a key prefix, and records their history.
+/// </summary>
 internal sealed class KeyWorkload(
     ProcessCluster cluster, RunStatistics statistics, string prefix, int rate, bool hasAllSizes)
 {
-    /// <summary>Bounds the history: apart from lists and sized values, its values are short or digests.</summary>
+    /// <summary>
+    /// The maximum number of operations per round. This bounds the history's memory, as most values are short or
+    /// hashed.
+    /// </summary>
     public const int OperationsMax = 20_000;
 
     private const int OperationsPerList = 500;
@@ -18,7 +23,7 @@ internal sealed class KeyWorkload(
     private const int LargeBytesMax = 1_400_000;
     private const int SizedValuesMax = 100;
 
-    /// <summary>Enough random digits to make a value unique, as the checkers require.</summary>
+    /// <summary>The smallest random value. It has enough digits to be unique, which the checkers require.</summary>
     private const int SizedBytesMin = 15;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -80,7 +85,7 @@ internal sealed class KeyWorkload(
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }
 
-        // Appends come last because etcd's API has none.
+        // Appends are the last cases, so that gRPC clients can skip them: etcd's API has no append.
         return random.Next(!writes ? 3 : isRest ? 12 : 8) switch
         {
             0 => [Read(key)],

@@ -62,7 +62,7 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
         }
     }
 
-    /// <summary>A leased key must last for the TTL from when its renewal was sent, and then disappear.</summary>
+    /// <summary>Checks that a leased key lasts one TTL from the sending of its renewal, and then disappears.</summary>
     private async Task ExpireLeaseAsync()
     {
         var validFrom = statistics.Elapsed;
@@ -83,7 +83,10 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
         statistics.Count(Coverage.LeaseExpiries);
     }
 
-    /// <summary>Fencing tokens must increase, and nobody may write between two fenced writes of one holder.</summary>
+    /// <summary>
+    /// Acquires a contended lock. Checks that fencing tokens increase, and that no other holder writes while it is
+    /// held.
+    /// </summary>
     private async Task ContendAsync()
     {
         await using var held = await new DistributedLock(client, "lock", ShortTtl).AcquireAsync(cancel);

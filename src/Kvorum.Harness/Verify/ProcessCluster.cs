@@ -38,7 +38,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
 
     public IReadOnlyList<LocalNode> Nodes { get; }
 
-    /// <summary>Fails over between all nodes.</summary>
+    /// <summary>A client that fails over between all nodes.</summary>
     public KvorumClient Client { get; }
 
     /// <summary>Clients that use only one node.</summary>
@@ -50,7 +50,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
     public static string UrlsOf(IEnumerable<LocalNode> nodes) =>
         string.Join(',', nodes.Select(node => LocalNode.UrlText(node.ClientUrl)));
 
-    /// <param name="program">Null for this program.</param>
+    /// <param name="program">The executable to run; null for this program.</param>
     public void Start(LocalNode node, string? program = null, long heapBytes = HeapBytes, bool joins = false)
     {
         var members = string.Join(',', Nodes.Select(peer => $"{peer.Name}={LocalNode.UrlText(peer.PeerUrl)}"));
@@ -69,7 +69,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         ];
         node.Start(environment =>
         {
-            // The caller's settings may refer to a production cluster or mirror.
+            // Drop inherited settings, which may refer to a production cluster or mirror.
             environment.Remove("KVORUM_CONFIG_FILE");
             foreach (var setting in ServeSettingsTable.All)
             {
@@ -126,7 +126,10 @@ internal sealed class ProcessCluster : IAsyncDisposable
     public async Task<NodeReport> StatusAsync(LocalNode node, CancellationToken cancel) =>
         NodeReport.Parse(node.ClientUrl, await Http.GetByteArrayAsync(node.ClientUrl, cancel));
 
-    /// <summary>Repeats an idempotent request until it succeeds or has the status that a repetition gets.</summary>
+    /// <summary>
+    /// Retries a request until it succeeds or returns <paramref name="ifRepeated"/>, the status which means that it has
+    /// already taken effect.
+    /// </summary>
     public Task SendAsync(
         LocalNode node, HttpMethod method, string path, string? json, CancellationToken cancel,
         HttpStatusCode? ifRepeated = null) => Eventually.GetAsync($"{method} {path} on {node.Name}", async () =>
@@ -158,7 +161,10 @@ internal sealed class ProcessCluster : IAsyncDisposable
     private static AnomalyException Crash(LocalNode node) =>
         new("crash", $"{node.Name} exited ({node.HowItEnded}):\n{string.Join('\n', node.LogTail.TakeLast(5))}");
 
-    /// <summary>Holds the first port of an aligned block, which keeps other runs out while a node is down.</summary>
+    /// <summary>
+    /// Finds an aligned block of free ports. Its first port stays bound, so that other runs skip the block even while a
+    /// node is down.
+    /// </summary>
     private static (Socket Reservation, int Port) ReservePorts(int first)
     {
         for (var port = (first + 9) / 10 * 10; port + PortCount <= IPEndPoint.MaxPort; port += 10)

@@ -14,7 +14,7 @@ internal sealed class ReplicaCheck(ProcessCluster cluster)
         .. cluster.Pinned.Select(pinned => (new WatchLog(pinned.Key.Name), pinned.Value)),
     ];
 
-    /// <summary>Every watch has reached this revision, so compacting it must not cancel any.</summary>
+    /// <summary>The revision that all watches have reached. Compacting up to it must not cancel any of them.</summary>
     public long WatchedRevision => _watches.Min(watch => watch.Log.Revision);
 
     public Task[] StartWatches(CancellationToken cancel) =>

@@ -13,7 +13,7 @@ internal sealed class RunStatistics
 {
     private const double MiB = 1 << 20;
 
-    /// <summary>This long without an acknowledged write is an outage.</summary>
+    /// <summary>The time without an acknowledged write that counts as an outage.</summary>
     private static readonly TimeSpan OutageMin = TimeSpan.FromSeconds(10);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();

@@ -4,7 +4,7 @@ using Step = Kvorum.Simulator.Step;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Writes a value of each size at which the code changes its path, and reads it by both protocols.</summary>
+/// <summary>Writes values at and around every buffer size and limit, and reads each back over gRPC and REST.</summary>
 internal sealed class SizeCheck(ProcessCluster cluster, Random random, CancellationToken cancel)
 {
     public async Task RunAsync()
@@ -14,7 +14,7 @@ internal sealed class SizeCheck(ProcessCluster cluster, Random random, Cancellat
             var key = new string('s', SizeScale.DrawKey(random, size));
             var value = random.GetHexString(size);
 
-            // One node for all steps: stale reads are for the history checkers to find and explain.
+            // Use one node for all steps, and leave stale reads for the history checkers to find.
             var node = cluster.Nodes[random.Next(ProcessCluster.Size)];
             var isRest = random.Next(2) == 0;
             await SendAsync(node, new(StepKind.Write, key, value, null), isRest, size);

@@ -7,13 +7,17 @@ namespace Kvorum.Harness.Verify;
 /// <summary>Sizes of keys, values and responses for 'verify cluster' and for the tests, in bytes.</summary>
 internal static class SizeScale
 {
-    /// <summary>A key and a value that fit one request: as in etcd, the limit counts its other fields too.</summary>
+    /// <summary>
+    /// The combined size of a key and value that fit in one request. As in etcd, the request's other fields count too.
+    /// </summary>
     public const int PayloadBytesMax = KvLimits.ValueBytesMax - 256;
 
     /// <summary>An array of this length is on the large object heap.</summary>
     private const int LargeObjectBytes = 85_000 - 24;
 
-    /// <summary>Covers the fields around a value, so that a whole row or response meets a boundary too.</summary>
+    /// <summary>
+    /// The allowance for the fields around a value, so that entire rows and responses also hit the boundaries.
+    /// </summary>
     private const int EnvelopeBytesMax = 64;
 
     /// <summary>
@@ -34,11 +38,11 @@ internal static class SizeScale
     public static IEnumerable<int> Edges(int min, int max) => Boundaries
         .SelectMany(boundary => Enumerable.Range(boundary - 1, 3)).Distinct().Where(size => size >= min && size <= max);
 
-    /// <summary>The size of a key that fits one request with this value, if any does.</summary>
+    /// <summary>Draws a key size that fits in one request with a value of this size; at least 1.</summary>
     public static int DrawKey(Random random, int valueBytes) =>
         Draw(random, 1, Math.Clamp(PayloadBytesMax - valueBytes, 1, KvLimits.KeyBytesMax));
 
-    /// <summary>Half of the sizes are on a logarithmic scale, and half at or just below a boundary.</summary>
+    /// <summary>Draws a size: half of the time log-uniformly, and otherwise close to a boundary.</summary>
     public static int Draw(Random random, int min, int max)
     {
         int[] edges = [.. Edges(min, max)];

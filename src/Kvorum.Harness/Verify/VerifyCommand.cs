@@ -6,7 +6,7 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>'kvorum verify': earns each published claim anew, with one command per claim.</summary>
+/// <summary>'kvorum verify': reproduces the published test results, with one subcommand per claim.</summary>
 internal static class VerifyCommand
 {
     private const long SimulationSeeds = 2_000;
@@ -26,7 +26,7 @@ internal static class VerifyCommand
             new VerifyClusterCommand(),
         };
 
-    /// <summary>"No violation, and the same seed gives the same trace."</summary>
+    /// <summary>Creates the command that checks seeds for violations and for repeatable traces.</summary>
     private static Command CreateSimulation()
     {
         var options = new SimOptions();
@@ -49,7 +49,7 @@ internal static class VerifyCommand
         return command;
     }
 
-    /// <summary>No violation means little when what should be tried was not.</summary>
+    /// <summary>Whether the sweep reached all expected coverage counters. Prints the missed ones.</summary>
     private static bool HasSeenAll(SweepTotals totals)
     {
         var missed = ExpectedMarks.MissedBy(totals);
@@ -63,7 +63,7 @@ internal static class VerifyCommand
         return missed.Count == 0;
     }
 
-    /// <summary>"A seed gives the same trace in every process and build."</summary>
+    /// <summary>Creates the command that checks that a seed gives the same trace in every process and build.</summary>
     private static Command CreateDeterminism()
     {
         var options = new SimOptions();
@@ -85,7 +85,7 @@ internal static class VerifyCommand
         return command;
     }
 
-    /// <summary>"Every seeded bug is found."</summary>
+    /// <summary>Creates the command that checks that every seeded bug is found.</summary>
     private static Command CreateMutants()
     {
         var options = new SimOptions();
@@ -100,7 +100,7 @@ internal static class VerifyCommand
         return command;
     }
 
-    /// <summary>"The judges are right."</summary>
+    /// <summary>Creates the command that validates the history checkers.</summary>
     private static Command CreateJudges()
     {
         var options = new SimOptions();
@@ -117,7 +117,7 @@ internal static class VerifyCommand
         return command;
     }
 
-    /// <summary>"A failing seed becomes a plan that a person can read, within a minute."</summary>
+    /// <summary>Creates the command that checks that failing seeds quickly shrink to readable plans.</summary>
     private static Command CreateShrinking()
     {
         var options = new SimOptions();

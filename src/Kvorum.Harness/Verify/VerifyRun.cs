@@ -22,7 +22,9 @@ internal sealed class VerifyRun(
     private Exception? _failure;
     private long _checkedRevision = 1;
 
-    /// <summary>Release 0.2 cannot send some sizes, which says nothing about an upgrade from it.</summary>
+    /// <summary>
+    /// Whether to test all value sizes. Upgrade runs do not, because release 0.2 fails on some for unrelated reasons.
+    /// </summary>
     private bool HasAllSizes => settings.OldProgram is null;
 
     /// <returns>The first anomaly or error; null if the run completed or was interrupted.</returns>
@@ -34,7 +36,7 @@ internal sealed class VerifyRun(
         return _failure;
     }
 
-    /// <summary>The operations of the last round as a page.</summary>
+    /// <summary>Renders the last round's operations as an HTML page.</summary>
     public string RenderHistory()
     {
         var (history, verdict) = _violation ?? (

@@ -20,7 +20,9 @@ internal sealed record WatchEvent(long Revision, string Key, string? Value)
     public override string ToString() => $"{Key} = {Value ?? "(deleted)"} at revision {Revision}";
 }
 
-/// <summary>A watch on all keys for the whole run. It must deliver every revision once, whole and in order.</summary>
+/// <summary>
+/// Watches all keys for the entire run, and checks that every revision arrives once, complete and in order.
+/// </summary>
 internal sealed class WatchLog(string name)
 {
     private readonly ConcurrentQueue<WatchEvent> _events = [];

@@ -4,11 +4,10 @@ using System.Net.Sockets;
 
 namespace Kvorum.Harness.Bench.Http2;
 
-/// <summary>One connection of a load generator to a gRPC server in clear text, for one thread.</summary>
+/// <summary>A load generator's single-threaded, unencrypted connection to a gRPC server.</summary>
 /// <remarks>
-/// HTTP/2 (RFC 9113) as far as a caller needs it, and made for many small calls: whatever one read brings is answered
-/// by one write, and nothing is allocated per call. The servers share their processors with the generator, and a client
-/// for all purposes costs more than what it is to measure.
+/// This minimal HTTP/2 client (RFC 9113) makes one socket write per read and allocates nothing per call. The generator
+/// shares CPUs with the servers, and a general-purpose client would use more CPU than they do.
 /// </remarks>
 internal abstract class GrpcLink : IDisposable
 {
@@ -33,8 +32,8 @@ internal abstract class GrpcLink : IDisposable
     private long _receivedBytes;
     private bool _isReady;
 
-    /// <exception cref="SocketException">Nobody listens there.</exception>
-    /// <exception cref="IOException">Who listens there speaks no HTTP/2.</exception>
+    /// <exception cref="SocketException">The connection cannot be established.</exception>
+    /// <exception cref="IOException">The server does not speak HTTP/2.</exception>
     protected GrpcLink(Uri endpoint, string? token)
     {
         _headerWriter = new HeaderWriter(endpoint.Authority, token);
@@ -57,21 +56,21 @@ internal abstract class GrpcLink : IDisposable
         }
     }
 
-    /// <summary>Calls that have not ended.</summary>
+    /// <summary>The number of calls in flight.</summary>
     public int Calls => _streams.Count;
 
     /// <summary>How many calls the server allows at the same time.</summary>
     public long CallsMax => _streamsMax;
 
-    /// <summary>Any thread: ends a wait for the server with an exception.</summary>
+    /// <summary>Closes the socket. Any thread may call this to make a blocked read throw.</summary>
     public void Dispose()
     {
         _socket.Dispose();
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>Begins a call with its first message; it leaves with the next <see cref="Exchange"/>.</summary>
-    /// <param name="message">With the header of gRPC; kept until it is sent.</param>
+    /// <summary>Starts a call and queues its first message, which the next <see cref="Exchange"/> sends.</summary>
+    /// <param name="message">The message with its gRPC header. It must stay unchanged until it is sent.</param>
     /// <param name="isLast">No further message follows.</param>
     protected void Begin(GrpcStream stream, GrpcPath method, ReadOnlyMemory<byte> message, bool isLast)
     {
@@ -92,8 +91,8 @@ internal abstract class GrpcLink : IDisposable
         }
     }
 
-    /// <summary>Sends what was written, waits for bytes, and handles all that came.</summary>
-    /// <exception cref="IOException">The connection is over, or the other side does not speak HTTP/2.</exception>
+    /// <summary>Flushes the output, blocks until data arrives, and handles all complete frames.</summary>
+    /// <exception cref="IOException">The connection has closed, or the server does not speak HTTP/2.</exception>
     protected void Exchange()
     {
         Flush();
@@ -121,18 +120,19 @@ internal abstract class GrpcLink : IDisposable
         }
     }
 
-    /// <summary>Whether bytes have come, or come within this time.</summary>
+    /// <summary>Flushes the output, and returns whether data arrives within the given time.</summary>
     protected bool HasInput(TimeSpan wait)
     {
         Flush();
         return _socket.Poll(wait, SelectMode.SelectRead);
     }
 
-    /// <summary>A message of a call; valid only now.</summary>
+    /// <summary>Handles a response message. The span is valid only during this call.</summary>
     protected abstract void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message);
 
     /// <summary>
-    /// A call has ended; <see cref="GrpcStream.Failure"/> says how, unless <paramref name="reset"/> does.
+    /// Handles the end of a call. Its error, if any, is in <paramref name="reset"/> or else in
+    /// <see cref="GrpcStream.Failure"/>.
     /// </summary>
     protected abstract void OnEnd(GrpcStream stream, string? reset);
 
@@ -177,7 +177,7 @@ internal abstract class GrpcLink : IDisposable
                 Widen(stream, frame);
                 break;
             default:
-                break; // What is unknown is ignored (RFC 9113 §4.1).
+                break; // Unknown frame types are ignored (RFC 9113 §4.1).
         }
 
         if (frame.EndsStream)
@@ -289,8 +289,8 @@ internal abstract class GrpcLink : IDisposable
         }
     }
 
-    /// <summary>Sends as much of a message as the server allows.</summary>
-    /// <returns>Whether all of it is on its way.</returns>
+    /// <summary>Queues as much of a message as the flow-control windows allow.</summary>
+    /// <returns>Whether the entire message has been queued.</returns>
     private bool TrySend(GrpcStream stream)
     {
         while (!stream.Unsent.IsEmpty)

@@ -3,7 +3,7 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Harness.Bench.Http2;
 
-/// <summary>One call on a <see cref="GrpcLink"/>; used again for the next one when it has ended.</summary>
+/// <summary>The state of one call on a <see cref="GrpcLink"/>. The object is reused for later calls.</summary>
 internal class GrpcStream
 {
     private const int HttpOk = 200;
@@ -14,25 +14,25 @@ internal class GrpcStream
     private int _grpcStatus;
     private string _grpcMessage = "";
 
-    /// <summary>The number of the stream; 0 while there is none.</summary>
+    /// <summary>The HTTP/2 stream id; 0 if none is assigned.</summary>
     public int Id { get; private set; }
 
-    /// <summary>What could not be sent yet, because the other side allows no more.</summary>
+    /// <summary>The part of the request that flow control has held back.</summary>
     public ReadOnlyMemory<byte> Unsent { get; set; }
 
-    /// <summary>With the end of <see cref="Unsent"/> the caller has said all.</summary>
+    /// <summary>Whether the request stream ends after <see cref="Unsent"/>.</summary>
     public bool IsLast { get; set; }
 
-    /// <summary>How many bytes of messages may be sent.</summary>
+    /// <summary>The stream's remaining flow-control window for sending, in bytes.</summary>
     public long SendWindow { get; set; }
 
-    /// <summary>Bytes of messages received that the other side has not been told of.</summary>
+    /// <summary>The bytes received since the stream's last WINDOW_UPDATE.</summary>
     public int ReceivedBytes { get; set; }
 
-    /// <summary>Messages received.</summary>
+    /// <summary>The number of messages received.</summary>
     public int Messages { get; private set; }
 
-    /// <summary>What is wrong with the call once it has ended; null when it went well.</summary>
+    /// <summary>The error of a finished call; null if it succeeded.</summary>
     public string? Failure => this switch
     {
         { _httpStatus: not HttpOk } => Client.RestResponse.StatusText(_httpStatus),
@@ -57,7 +57,7 @@ internal class GrpcStream
 
     public void End() => Id = 0;
 
-    /// <summary>A header field of the answer.</summary>
+    /// <summary>Processes a response header or trailer.</summary>
     public void Take(HeaderField field)
     {
         switch (field.Meaning)
@@ -76,9 +76,9 @@ internal class GrpcStream
         }
     }
 
-    /// <summary>Takes the next whole message out of received bytes, and keeps what is left of them for later.</summary>
-    /// <returns>False when there is none.</returns>
-    /// <exception cref="InvalidDataException">It is compressed, though nobody said we could read that.</exception>
+    /// <summary>Extracts the next complete message from the received bytes, or buffers an incomplete one.</summary>
+    /// <returns>False if there is no complete message.</returns>
+    /// <exception cref="InvalidDataException">The message is compressed, which this client did not offer.</exception>
     public bool TryTakeMessage(ref ReadOnlySpan<byte> received, out ReadOnlySpan<byte> message)
     {
         if (_partCount > 0)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Bench.Http2;
 
-/// <summary>What a header field of an answer says, as far as a caller of gRPC asks.</summary>
+/// <summary>The response headers that matter to a gRPC client.</summary>
 internal enum FieldMeaning
 {
     Other = 0,
@@ -11,10 +11,10 @@ internal enum FieldMeaning
     GrpcMessage = 3,
 }
 
-/// <summary>A header field; read once when it enters the table, and then used for every answer.</summary>
+/// <summary>A header field, parsed once when it enters the HPACK table and then reused for each response.</summary>
 internal sealed class HeaderField
 {
-    /// <summary>What an entry costs in the table besides its texts (RFC 7541 §4.1).</summary>
+    /// <summary>The size of a table entry in addition to its name and value (RFC 7541 §4.1).</summary>
     private const int OverheadBytes = 32;
 
     public HeaderField(string name, string value)
@@ -37,7 +37,7 @@ internal sealed class HeaderField
 
     public FieldMeaning Meaning { get; }
 
-    /// <summary>The value of a status; -1 when it is none.</summary>
+    /// <summary>The value as a status code; -1 if it is not a number.</summary>
     public int Number { get; }
 
     public int Bytes => Name.Length + Value.Length + OverheadBytes;

@@ -5,10 +5,10 @@ namespace Kvorum.Harness.Bench.Http2;
 /// <summary>Reads the header blocks of one connection, in order (HPACK, RFC 7541).</summary>
 internal sealed class HeaderReader
 {
-    /// <summary>What both sides keep when nobody says otherwise; we never do.</summary>
+    /// <summary>The default size of the dynamic table, which this client never changes.</summary>
     private const int TableBytesMax = 4096;
 
-    /// <summary>The fields both sides know from the start (RFC 7541, appendix A).</summary>
+    /// <summary>The static table (RFC 7541, appendix A).</summary>
     private static readonly HeaderField[] Known =
     [
         new(":authority", ""), new(":method", "GET"), new(":method", "POST"), new(":path", "/"),
@@ -29,12 +29,12 @@ internal sealed class HeaderReader
         new("via", ""), new("www-authenticate", ""),
     ];
 
-    /// <summary>Fields the other side added, the oldest first.</summary>
+    /// <summary>The dynamic table, oldest entry first.</summary>
     private readonly List<HeaderField> _added = [];
     private int _addedBytes;
     private int _tableBytesMax = TableBytesMax;
 
-    /// <summary>Hands every field of a block that means something to <paramref name="stream"/>.</summary>
+    /// <summary>Decodes a header block and passes its fields to <paramref name="stream"/>.</summary>
     /// <exception cref="InvalidDataException">
     /// The block is malformed: nothing on this connection can be read any more.
     /// </exception>
@@ -115,7 +115,7 @@ internal sealed class HeaderReader
         return isShortened ? HuffmanText.Decode(text) : Encoding.Latin1.GetString(text);
     }
 
-    /// <summary>A number in the last bits of a byte, and in more bytes when it is larger (RFC 7541 §5.1).</summary>
+    /// <summary>Reads an HPACK integer with a prefix of the given length (RFC 7541 §5.1).</summary>
     private static int Number(ref ReadOnlySpan<byte> block, int prefixBits)
     {
         const int ShiftMax = 21;

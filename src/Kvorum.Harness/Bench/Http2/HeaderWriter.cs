@@ -3,11 +3,11 @@ using System.Text;
 namespace Kvorum.Harness.Bench.Http2;
 
 /// <summary>
-/// The header blocks of one connection's requests. Every field is sent in full once; then a byte stands for it.
+/// Encodes one connection's request headers with HPACK. Each field is sent in full once, and then as a one-byte index.
 /// </summary>
 /// <remarks>
-/// There are a handful of fields, so nothing ever leaves the server's table, and a block is the same from request to
-/// request: it is built anew only when a field has been added since.
+/// With so few fields, none is ever evicted from the server's table. A header block can therefore be cached until
+/// another field is added.
 /// </remarks>
 internal sealed class HeaderWriter(string authority, string? token)
 {
@@ -17,12 +17,12 @@ internal sealed class HeaderWriter(string authority, string? token)
 
     private readonly List<(string Name, string Value)> _sent = [];
 
-    /// <summary>The block of the next request to <paramref name="method"/>; send it, and all in order.</summary>
+    /// <summary>Returns the header block for the next request. Every returned block must be sent, in order.</summary>
     public ReadOnlySpan<byte> Next(GrpcPath method)
     {
         if (method.BuiltAtCount != _sent.Count)
         {
-            // Built with what was sent before; when this adds fields, the next request gets another block.
+            // Store the count first, so that a block which adds fields is rebuilt for the next request.
             method.BuiltAtCount = _sent.Count;
             method.Block = Build(method.Path);
         }
@@ -81,7 +81,7 @@ internal sealed class HeaderWriter(string authority, string? token)
     }
 }
 
-/// <summary>A method to call on one connection, with its header block as it was last built.</summary>
+/// <summary>A gRPC method's path, with its cached header block for one connection.</summary>
 internal sealed class GrpcPath(string path)
 {
     public string Path { get; } = path;

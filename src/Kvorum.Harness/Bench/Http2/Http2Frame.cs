@@ -15,7 +15,7 @@ internal enum FrameKind : byte
     WindowUpdate = 8,
 }
 
-/// <summary>Settings that one side tells the other (RFC 9113 §6.5.2).</summary>
+/// <summary>The identifiers in a SETTINGS frame (RFC 9113 §6.5.2).</summary>
 internal enum Setting : ushort
 {
     HeaderTableBytes = 1,
@@ -31,15 +31,15 @@ internal readonly ref struct Http2Frame
     public const int Acknowledged = 0x1;
     public const int EndHeaders = 0x4;
 
-    /// <summary>The largest content either side may send, unless the other one allows more.</summary>
+    /// <summary>The default maximum size of a frame's payload.</summary>
     public const int ContentBytesMax = 16_384;
 
     public const int BytesMax = HeaderBytes + ContentBytesMax;
 
-    /// <summary>What may be sent before the other side allows more, on a connection and on each stream.</summary>
+    /// <summary>The initial flow-control window of a connection and of each stream.</summary>
     public const int FirstWindow = 65_535;
 
-    /// <summary>What we allow: more than answers in flight, so that it is seldom renewed.</summary>
+    /// <summary>This client's receive window. It exceeds all responses in flight, so updates are rare.</summary>
     public const int ReceiveWindow = 256 * 1024 * 1024;
 
     public const int HeaderTableBytes = 4096;
@@ -66,24 +66,24 @@ internal readonly ref struct Http2Frame
 
     public int Stream { get; }
 
-    /// <summary>Without padding and priority.</summary>
+    /// <summary>The payload, without padding and priority fields.</summary>
     public ReadOnlySpan<byte> Content { get; }
 
-    /// <summary>Size of the frame with all that belongs to it.</summary>
+    /// <summary>The total size of the frame, including its header.</summary>
     public int Bytes { get; }
 
-    /// <summary>What counts against the window of whoever sends it.</summary>
+    /// <summary>The number of bytes that count against the sender's flow-control window.</summary>
     public int WindowBytes => Bytes - HeaderBytes;
 
     public bool EndsStream => Kind is FrameKind.Data or FrameKind.Headers && Has(EndStream);
 
-    /// <summary>What a frame says that consists of one number.</summary>
+    /// <summary>The 32-bit payload of a WINDOW_UPDATE or RST_STREAM frame.</summary>
     public uint Number => BinaryPrimitives.ReadUInt32BigEndian(Content);
 
     public bool Has(int flag) => (_flags & flag) != 0;
 
-    /// <returns>False when the frame is not whole yet.</returns>
-    /// <exception cref="IOException">It is larger than allowed: this is no HTTP/2.</exception>
+    /// <returns>False if the frame is still incomplete.</returns>
+    /// <exception cref="IOException">The frame is too large, so the data is not HTTP/2.</exception>
     public static bool TryRead(ReadOnlySpan<byte> received, out Http2Frame frame)
     {
         frame = default;
@@ -136,7 +136,7 @@ internal readonly ref struct Http2Frame
         Write(output, FrameKind.WindowUpdate, 0, stream, more);
     }
 
-    /// <summary>What a client says first: that it speaks HTTP/2, its settings, and how much it takes.</summary>
+    /// <summary>Writes the client's connection preface, settings and initial window update.</summary>
     public static void WritePreface(IBufferWriter<byte> output)
     {
         output.Write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8);

@@ -1,9 +1,9 @@
 namespace Kvorum.Harness.Bench.Http2;
 
-/// <summary>Texts in header fields that were shortened by HPACK's Huffman code (RFC 7541 §5.2).</summary>
+/// <summary>Decodes HPACK's Huffman-coded strings (RFC 7541 §5.2).</summary>
 /// <remarks>
-/// The code is canonical: of two codes of the same length the one of the smaller byte is smaller. So the lengths of
-/// appendix B say all.
+/// The code is canonical: codes of equal length are ordered by byte value. The lengths from appendix B therefore define
+/// it completely.
 /// </remarks>
 internal static class HuffmanText
 {
@@ -16,7 +16,7 @@ internal static class HuffmanText
     /// <summary>For each length, five bits and more: the bytes whose code is that long.</summary>
     private static readonly byte[][] Symbols = SymbolsByLength();
 
-    /// <summary>How many bits the code of each byte has, and at the end that of the end of the text.</summary>
+    /// <summary>The code length in bits for each byte value.</summary>
     private static ReadOnlySpan<byte> Lengths =>
     [
         13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28,
@@ -30,7 +30,7 @@ internal static class HuffmanText
         26, 26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26,
     ];
 
-    /// <exception cref="InvalidDataException">The bytes are no such text.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a valid Huffman string.</exception>
     public static string Decode(ReadOnlySpan<byte> encoded)
     {
         var text = new char[encoded.Length * 8 / BitsMin];
