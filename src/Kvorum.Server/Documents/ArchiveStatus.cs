@@ -3,13 +3,13 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
-/// <summary>A node's part in the archive, as its status reports it.</summary>
+/// <summary>The state of archiving on one node, as reported in its status.</summary>
 /// <param name="IsWriting">Only the leader writes. On other nodes the lag is 0 and there is no timeline.</param>
 /// <param name="Revision">The newest revision that can be restored; null while a full backup is missing.</param>
-/// <param name="LagSeconds">For how long the archive has not been known to be current and restorable.</param>
+/// <param name="LagSeconds">The time since the archive was last known to be current and restorable.</param>
 /// <param name="Problem">Why the last attempt failed; null if it succeeded.</param>
 /// <param name="Failures">Failed attempts since the node started.</param>
-/// <param name="Gaps">How often this node found history lost since it started.</param>
+/// <param name="Gaps">The number of gaps that this node has found in the archive since it started.</param>
 internal sealed record ArchiveStatus(
     string Location, bool IsWriting, string? Timeline, long? Revision, long LagSeconds, string? Problem, long Failures,
     long Gaps)
@@ -22,11 +22,13 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? OtherWriter { get; init; }
 
-    /// <summary>The cluster's timeline, if the leader did not find it and had to start again.</summary>
+    /// <summary>The cluster's previous timeline, if the leader could not find it and had to start a new one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? LostTimeline { get; init; }
 
-    /// <summary>This follower finds no new file of its cluster.</summary>
+    /// <summary>
+    /// Whether this follower sees none of the leader's new files, which suggests that the archive is not shared.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsUnshared { get; init; }
 
@@ -50,5 +52,5 @@ internal sealed record ArchiveStatus(
 
 internal sealed record ArchiveMoment(string Timeline, long Revision, DateTimeOffset Time);
 
-/// <summary>The changes from a moment until the next full backup cannot be restored.</summary>
+/// <summary>A gap in the archive: changes between this point and the next full backup cannot be restored.</summary>
 internal sealed record ArchiveGap(ArchiveMoment After, string Reason);

@@ -19,7 +19,7 @@ internal sealed record UpgradeReport(
 internal sealed record MemberVersion(string Name, string Id, int? Version, bool Connected);
 
 /// <summary>The response of <c>/v1/revision</c>: the store had reached the revision by that time.</summary>
-/// <param name="Exact">False if the node does not know the answer to within a second, and gives the nearest.</param>
+/// <param name="Exact">False if the result is only the nearest known one, and may be off by more than a second.</param>
 internal sealed record RevisionTime(long Revision, DateTimeOffset Time, bool Exact);
 
 /// <summary>The response of <c>/v1/migration</c>.</summary>

@@ -2,14 +2,14 @@ using System.Text.Json.Serialization;
 
 namespace Kvorum.Server.Doctor;
 
-/// <summary>How bad it is; the worst first.</summary>
+/// <summary>The severity of a finding, from worst to mildest.</summary>
 internal enum Severity
 {
-    /// <summary>Something cannot be read or written now, or data is not what it should be.</summary>
+    /// <summary>Reads or writes are failing, or data is incorrect.</summary>
     [JsonStringEnumMemberName("broken")]
     Broken = 0,
 
-    /// <summary>The cluster works, and the next failure may stop it.</summary>
+    /// <summary>The cluster works, but the next failure may stop it.</summary>
     [JsonStringEnumMemberName("weak")]
     Weak = 1,
 
@@ -19,9 +19,9 @@ internal enum Severity
 }
 
 /// <summary>One thing that is wrong with a cluster.</summary>
-/// <param name="Code">A fixed word for programs, such as "no-quorum".</param>
-/// <param name="What">What is the case, in plain words.</param>
-/// <param name="ToDo">What helps.</param>
+/// <param name="Code">A stable identifier for programs, such as "no-quorum".</param>
+/// <param name="What">A description of the problem.</param>
+/// <param name="ToDo">The suggested remedy.</param>
 internal sealed record Finding(Severity Severity, string Code, string What, string ToDo)
 {
     public const string NoLeader = "no-leader";
@@ -32,14 +32,14 @@ internal sealed record Finding(Severity Severity, string Code, string What, stri
     /// <summary>Names of the nodes it is about; empty for the cluster as a whole.</summary>
     public IReadOnlyList<string> Nodes { get; init; } = [];
 
-    /// <summary>Equal for two reports of one problem, whose figures may differ.</summary>
+    /// <summary>Identifies the problem, so that two reports of it match even if their numbers differ.</summary>
     [JsonIgnore]
     public string Key => $"{Code} {string.Join(' ', Nodes)}";
 
     [JsonIgnore]
     public string SeverityName => Severity.ToString().ToLowerInvariant();
 
-    /// <summary>An effect that says nothing about its cause.</summary>
+    /// <summary>Whether the finding is only a symptom, and does not identify a cause.</summary>
     [JsonIgnore]
     public bool IsSymptom =>
         Code is NoLeader or RequestsFailing or VoterUnavailable or "not-ready" or "behind" or "stuck"

@@ -11,20 +11,20 @@ internal sealed record LabView(
     IReadOnlyList<LabMember> Nodes, IReadOnlyList<LabFault> Faults,
     [property: JsonPropertyName("owner")] bool HasOwner);
 
-/// <param name="Pid">Null when it does not respond.</param>
+/// <param name="Pid">Null if the node does not respond.</param>
 /// <param name="Raft">"running" or "stopped".</param>
 internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, string Raft, bool Paused)
 {
     [JsonIgnore]
     public Uri? Endpoint => Uri.TryCreate(Url, UriKind.Absolute, out var url) ? url : null;
 
-    /// <summary>One word for people.</summary>
+    /// <summary>The node's state in one word, for display.</summary>
     public string State => Paused ? "paused" : !Up ? "down" : Raft == "running" ? "up" : "stopped";
 }
 
-/// <param name="Text">A sentence without its subject: "cuts n1 → n2".</param>
-/// <param name="Until">Null: until somebody ends it.</param>
-/// <param name="Ended">Only in a <see cref="LabBook"/>.</param>
+/// <param name="Text">A description without a subject, such as "cuts n1 → n2".</param>
+/// <param name="Until">When the fault expires; null if it lasts until it is ended.</param>
+/// <param name="Ended">Whether the fault has ended. Set only in a <see cref="LabBook"/>.</param>
 internal sealed record LabFault(
     string Id, string Kind, IReadOnlyList<string> From, IReadOnlyList<string> To, IReadOnlyList<string> Nodes,
     [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<IReadOnlyList<string>>? Groups = null,
@@ -33,14 +33,14 @@ internal sealed record LabFault(
     [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset? Until = null,
     [property: JsonIgnore(Condition = WhenWritingNull)] bool? Ended = null);
 
-/// <summary>The last field of a response to a change: the nodes that have not heard of it.</summary>
+/// <summary>The last field of the response to a lab change: the nodes that could not be notified.</summary>
 internal sealed record LabDelivery(IReadOnlyList<string>? Missed = null);
 
 /// <summary>The response of <c>POST /lab/nodes</c>.</summary>
 internal sealed record LabAddition(string Node);
 
 /// <summary>A node's state and all faults that it knows, for another node.</summary>
-/// <param name="Now">The sender's clock, by which the faults end.</param>
+/// <param name="Now">The sender's current time, to which the faults' expiry times refer.</param>
 internal sealed record LabBook(
     string Name, int Pid, bool Running, [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Now,
     IReadOnlyList<LabFault> Faults);

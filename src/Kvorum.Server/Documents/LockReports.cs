@@ -2,14 +2,17 @@ using System.Text.Unicode;
 
 namespace Kvorum.Server;
 
-// The responses of /v1/locks and /v1/queues. Every name is one word, so the command line prints them as they are.
+// The responses of /v1/locks and /v1/queues. Every field name is one word, so the command line can print them
+// unchanged.
 
-/// <param name="Time">By the responding node's clock, like every <see cref="RevisionTime"/> in it.</param>
-/// <param name="Next">The cursor of the keys that were not examined; null if there are none.</param>
+/// <param name="Time">
+/// The current time on the responding node, whose clock also dates each <see cref="RevisionTime"/>.
+/// </param>
+/// <param name="Next">The cursor at which to continue; null if all keys were examined.</param>
 internal sealed record Listing<T>(DateTimeOffset Time, IReadOnlyList<T> Items, string? Next);
 
 /// <summary>Bytes in JSON: text as it is, and anything else as base64.</summary>
-/// <param name="Size">Of the whole, if only its beginning is given.</param>
+/// <param name="Size">The full length in bytes, even if the text is truncated.</param>
 internal sealed record EncodedBytes(string Text, string Encoding, int Size)
 {
     public static EncodedBytes Of(ReadOnlySpan<byte> bytes, int bytesMax = int.MaxValue)
@@ -17,7 +20,7 @@ internal sealed record EncodedBytes(string Text, string Encoding, int Size)
         var end = Math.Min(bytes.Length, bytesMax);
         while (end < bytes.Length && end > bytesMax - 3 && (bytes[end] & 0xC0) == 0x80)
         {
-            end--; // Not within a character.
+            end--; // Do not split a UTF-8 character.
         }
 
         return Utf8.IsValid(bytes[..end])
@@ -30,12 +33,12 @@ internal sealed record EncodedBytes(string Text, string Encoding, int Size)
 }
 
 /// <param name="Kind">lock, semaphore, reader-writer-lock or election.</param>
-/// <param name="Count">All contenders, of which <paramref name="Contenders"/> has the oldest.</param>
+/// <param name="Count">The total number of contenders. <paramref name="Contenders"/> lists only the oldest.</param>
 /// <param name="Partial">There are too many keys under the name to read them all, so no holder is named.</param>
 internal sealed record LockReport(
     EncodedBytes Name, string Kind, int Count, bool Partial, IReadOnlyList<Contender> Contenders);
 
-/// <param name="Id">Its key is NAME/ID.</param>
+/// <param name="Id">The last part of the contender's key, NAME/ID.</param>
 /// <param name="State">holds, waits or unknown.</param>
 /// <param name="Asked">When its key was created. The revision is the fencing token.</param>
 /// <param name="Since">When it entered its state.</param>
@@ -44,11 +47,11 @@ internal sealed record Contender(
     string Id, string Lease, string State, RevisionTime Asked, RevisionTime Since, ClientClaim? Claim,
     EncodedBytes? Value)
 {
-    /// <summary>The user who was granted the lease. Null if there is none, or the caller may not know.</summary>
+    /// <summary>The user who owns the lease; null if there is none, or the caller may not see that user.</summary>
     public string? User { get; set; }
 }
 
-/// <summary>What a client wrote about itself. Nothing checks it.</summary>
+/// <summary>A client's unverified description of itself.</summary>
 /// <param name="Kvorum">The kind of lock.</param>
 /// <param name="Holders">The limit of a semaphore.</param>
 internal sealed record ClientClaim(
@@ -62,7 +65,7 @@ internal sealed record QueueReport(
     EncodedBytes Name, long Depth, long Taken, long Delayed, long Dead, bool Partial, OldestItem? Oldest,
     IReadOnlyList<DeadItem>? Letters = null);
 
-/// <param name="Id">Its key is NAME/dead/ID.</param>
+/// <param name="Id">The last part of the item's key, NAME/dead/ID.</param>
 /// <param name="Attempts">Null if a consumer of release 0.4 made it a dead letter.</param>
 internal sealed record DeadItem(EncodedBytes Id, RevisionTime Since, long? Attempts, EncodedBytes Value);
 

@@ -6,7 +6,7 @@ namespace Kvorum.Server.Doctor;
 
 /// <param name="Kind">"voter", "joining", "learner" or "leaving".</param>
 /// <param name="LeaderPriority">Null when the responding node does not know it.</param>
-/// <param name="Replaces">The member whose place a learner takes.</param>
+/// <param name="Replaces">The member that this learner will replace.</param>
 /// <param name="EntriesBehind">Only the leader reports this and the match index.</param>
 internal sealed record MemberReport(
     string Name, string Id, string Kind, bool IsLeader, string? PeerUrl, IReadOnlyList<string> ClientUrls,
@@ -51,6 +51,8 @@ internal sealed record MembersReport(
 internal sealed record ChangeResult(
     string? Name = null, string? Id = null, bool DryRun = false, bool Allowed = true, string? Refusal = null);
 
-/// <summary>What a membership change leads to. A refusal also has these fields.</summary>
+/// <summary>
+/// The voters and quorum that a membership change results in. The response to a refused change has these fields too.
+/// </summary>
 internal sealed record ChangePlan(
     IReadOnlyList<string> VotersBefore, IReadOnlyList<string> VotersAfter, int QuorumAfter, int FailuresToleratedAfter);

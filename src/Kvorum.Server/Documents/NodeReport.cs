@@ -17,11 +17,11 @@ internal sealed record StatusRelay(string Member, string Problem);
 /// <remarks>The setters are for the deserializer only (see <see cref="ServerJson"/>).</remarks>
 internal sealed record NodeReport
 {
-    /// <summary>Empty when neither it nor another node has reported it.</summary>
+    /// <summary>The node's name; empty if no node has reported it.</summary>
     [JsonPropertyName("id")]
     public string Name { get; set; } = "";
 
-    /// <summary>The leader this node hears; null while none is known.</summary>
+    /// <summary>The name of the leader that this node follows; null if none is known.</summary>
     public string? Leader { get; set; }
     public bool IsLeader { get; set; }
 
@@ -57,7 +57,7 @@ internal sealed record NodeReport
     /// <summary><see cref="StoreBytes"/> and the engine's unused space.</summary>
     public long EngineBytes { get; set; }
 
-    /// <summary>Above it the node raises an alarm; null without a quota.</summary>
+    /// <summary>The storage quota, above which the node raises an alarm; null if there is none.</summary>
     [JsonPropertyName("engine_bytes_max")]
     public long? StoreBytesMax { get; set; }
     public long WalBytes { get; set; }
@@ -78,15 +78,18 @@ internal sealed record NodeReport
     public bool MayVote { get; set; }
     public string? NoVoteReason { get; set; }
 
-    /// <summary>It refuses local reads and backups, and its figures are those of an incomplete state.</summary>
+    /// <summary>
+    /// Whether the node has not caught up since it started. It then rejects local reads and backups, and its numbers
+    /// describe an incomplete state.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOutdated { get; set; }
 
-    /// <summary>It is fetching damaged log entries from its peers, which needs no quorum.</summary>
+    /// <summary>Whether the node is fetching corrupt log entries from its peers, which needs no quorum.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsRepairing { get; set; }
 
-    /// <summary>"NOSPACE" and "CORRUPT".</summary>
+    /// <summary>The active alarms: "NOSPACE" or "CORRUPT".</summary>
     public IReadOnlyList<string> Alarms { get; set; } = [];
     public MirrorReport? Mirror { get; set; }
 
@@ -99,7 +102,7 @@ internal sealed record NodeReport
     public long UptimeSeconds { get; set; }
     public IReadOnlyList<string>? ClientUrls { get; set; }
 
-    /// <summary>By name: whether this node and that one hear each other.</summary>
+    /// <summary>For each member's name, whether it is connected to this node in both directions.</summary>
     public IReadOnlyDictionary<string, bool> Connected { get; set; } = new Dictionary<string, bool>();
     public IReadOnlyDictionary<string, string>? MemberKinds { get; set; }
     public long? LiveBytes { get; set; }
@@ -111,33 +114,34 @@ internal sealed record NodeReport
     /// <summary>The age of the oldest revision; null when it is unknown.</summary>
     public long? HistorySeconds { get; set; }
 
-    /// <summary>Whether it drops history when space runs out.</summary>
+    /// <summary>Whether the node drops history when space runs out.</summary>
     public bool TrimsHistory { get; set; }
     public long ElectionTimeoutMs { get; set; }
 
-    /// <summary>By peer name, as last measured while it was the leader.</summary>
+    /// <summary>The round-trip time to each peer, as last measured while this node was the leader.</summary>
     [JsonPropertyName("round_trip_ms")]
     public IReadOnlyDictionary<string, long> PeerRoundTripsMs { get; set; } = new Dictionary<string, long>();
 
-    /// <summary>Null while authentication is off.</summary>
+    /// <summary>Codes for the ways in which authentication can be bypassed; null while it is off.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? AuthWarnings { get; set; }
 
     /// <summary>
-    /// The settings that restrict certificates, by flag: 1, or a revocation list's entries. Null up to release 0.3.
+    /// The active certificate restrictions, by flag. The value is 1, or the number of entries of a revocation list.
+    /// Null up to release 0.3.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, long>? TlsChecks { get; set; }
 
-    /// <summary>Null for releases 0.1 and 0.2.</summary>
+    /// <summary>The result of the node's self-check; null for releases 0.1 and 0.2.</summary>
     [JsonPropertyName("health")]
     public SelfReport? SelfCheck { get; set; }
 
-    /// <summary>Where it was asked; null for a member whose client URL nobody knows.</summary>
+    /// <summary>The URL that was queried; null if the member's client URL is unknown.</summary>
     [JsonIgnore]
     public Uri? Endpoint { get; set; }
 
-    /// <summary>Its clock minus ours, to half of <see cref="RoundTrip"/>; null when it is unknown.</summary>
+    /// <summary>The node's clock minus ours, accurate to half of <see cref="RoundTrip"/>; null if unknown.</summary>
     [JsonIgnore]
     public TimeSpan? ClockOffset { get; set; }
 
@@ -149,7 +153,9 @@ internal sealed record NodeReport
     [JsonIgnore]
     public string? Problem { get; set; }
 
-    /// <summary>Null if the node itself responded at <see cref="Endpoint"/>.</summary>
+    /// <summary>
+    /// The member that relayed this status; null if the node itself responded at <see cref="Endpoint"/>.
+    /// </summary>
     [JsonIgnore]
     public StatusRelay? Via { get; set; }
 
@@ -158,13 +164,15 @@ internal sealed record NodeReport
 
     public long StoreBytes => (LiveBytes + HistoryBytes) ?? EngineBytes;
 
-    /// <summary>What stops writes when it reaches <see cref="StoreBytesMax"/>.</summary>
+    /// <summary>
+    /// The bytes that the node will not free automatically. Writes stop when they reach <see cref="StoreBytesMax"/>.
+    /// </summary>
     public long KeptBytes => StoreBytes - (TrimsHistory ? HistoryBytes : 0);
 
-    /// <summary>For people: its name, else where it was asked.</summary>
+    /// <summary>A display name: the node's name, or else its endpoint.</summary>
     public string Title => Name.Length > 0 ? Name : Endpoint?.GetLeftPart(UriPartial.Authority) ?? "a member";
 
-    /// <summary>One word for people: what to look at first.</summary>
+    /// <summary>A short label for the node's most important problem, or "ok".</summary>
     [JsonIgnore]
     public string Health => this switch
     {
@@ -179,7 +187,7 @@ internal sealed record NodeReport
         _ => "ok",
     };
 
-    /// <param name="receivedAt">By our clock.</param>
+    /// <param name="receivedAt">When the response arrived, by the local clock.</param>
     public static NodeReport Parse(
         Uri? endpoint, byte[] body, DateTimeOffset receivedAt = default, TimeSpan roundTrip = default)
     {
@@ -193,7 +201,9 @@ internal sealed record NodeReport
         }
     }
 
-    /// <summary>Adds what the receiver knows, and escapes the Redis server's text, as earlier releases don't.</summary>
+    /// <summary>
+    /// Adds the endpoint and timing, and escapes text from the Redis server, which earlier releases send unescaped.
+    /// </summary>
     public NodeReport ReceivedFrom(Uri? endpoint, DateTimeOffset receivedAt, TimeSpan roundTrip) => this with
     {
         Endpoint = endpoint,

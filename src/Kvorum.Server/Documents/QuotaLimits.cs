@@ -25,7 +25,7 @@ internal static class QuotaLimits
         _ => throw new System.Diagnostics.UnreachableException(),
     };
 
-    /// <summary>Only the limits that are set, which is also the body that sets them.</summary>
+    /// <summary>Writes the limits that are set, in the same format as the request that sets them.</summary>
     public static void Write(Utf8JsonWriter json, string name, Quota? quota)
     {
         json.WriteStartObject(name);

@@ -5,12 +5,12 @@ namespace Kvorum.Server.Doctor;
 /// <summary>When a resource will be exhausted if its use keeps growing as it did during a window of time.</summary>
 internal sealed record Forecast(long FullInSeconds, long WindowSeconds)
 {
-    /// <summary>A trend is not extrapolated further than this many times its own length.</summary>
+    /// <summary>A trend is extrapolated for at most this many times the length of its window.</summary>
     private const int WindowsMax = 100;
 
     private const long DueSecondsMax = 30 * 24 * 3600;
 
-    /// <summary>Whether an operator should act on it.</summary>
+    /// <summary>Whether the exhaustion is near enough for an operator to act.</summary>
     [JsonIgnore]
     public bool IsDue => FullInSeconds <= Math.Min(WindowsMax * WindowSeconds, DueSecondsMax);
 }
@@ -23,7 +23,10 @@ internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quo
 {
     public static readonly SelfReport Empty = new([], null, null);
 
-    /// <summary>Who waited or was refused in the last minute, and why. Only for root; null for none.</summary>
+    /// <summary>
+    /// The waits and rejections of the last minute, with their users and causes. Shown only to root; null if there were
+    /// none.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? Shortages { get; init; }
 

@@ -49,7 +49,7 @@ internal sealed partial class ServerJson : JsonSerializerContext
         (T?)JsonSerializer.Deserialize(json, typeof(T), ContextOf(typeof(T)))
         ?? throw new JsonException("Expected an object, found null.");
 
-    /// <summary>Escapes text as the writer's options say.</summary>
+    /// <summary>Serializes a value, with the escaping that the writer's options specify.</summary>
     public static void Write<T>(Utf8JsonWriter json, T value) =>
         JsonSerializer.Serialize(json, value, typeof(T), ContextOf(typeof(T)));
 

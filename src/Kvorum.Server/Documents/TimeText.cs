@@ -3,7 +3,7 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Approximate durations for people.</summary>
 internal static class TimeText
 {
-    /// <summary>"90 s", "12 min", "3 days".</summary>
+    /// <summary>Formats a duration, such as "90 s", "12 min" or "3 days".</summary>
     public static string Of(long seconds) => seconds switch
     {
         < 120 => $"{seconds} s",

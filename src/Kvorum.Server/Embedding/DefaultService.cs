@@ -32,7 +32,7 @@ internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<
     {
         if (value.Name == "Microsoft.Extensions.Hosting")
         {
-            _ = value.Subscribe(this); // It ends with the listener, when that host is built.
+            _ = value.Subscribe(this); // The subscription ends with the listener, once that host is built.
         }
     }
 

@@ -3,9 +3,9 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A node among the health checks of its program. Unhealthy: the node has stopped, only a new start of the program
-/// brings it back. Degraded: it runs, but writes or linearizable reads fail, or the cluster has lost data; a new start
-/// would not help.
+/// The health check of an embedded node. Unhealthy means that the node has stopped and the application must be
+/// restarted. Degraded means that writes or linearizable reads fail, or that the cluster has lost data; a restart would
+/// not help.
 /// </summary>
 internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
 {
@@ -31,7 +31,7 @@ internal sealed class EmbeddedHealth(EmbeddedNode node) : IHealthCheck
         failures = failures.Length > 0 ? failures : [.. server.SelfCheck.Report().Failures];
         if (failures.Length == 0)
         {
-            // The search ends just after the first quorum, unless the disk of the backups hangs.
+            // The check for lost data finishes just after the first quorum, unless the backup disk hangs.
             await ((Task)node.Loss.WaitAsync(LossWaitMax, cancellationToken))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             failures = !node.Loss.IsCompleted ? ["the backups have not been compared with the data yet"]

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Ties a node to the host's phases. If the node itself were registered a second time, as a hosted service, the
-/// container would dispose it at that later position: before services that still need its client.
+/// Starts and stops a node with the host. It is a separate class because registering the node again as a hosted service
+/// would make the container dispose it too early, before services that still need its client.
 /// </summary>
 internal sealed class EmbeddedLifecycle(EmbeddedNode node) : IHostedLifecycleService
 {
@@ -23,8 +23,8 @@ internal sealed class EmbeddedLifecycle(EmbeddedNode node) : IHostedLifecycleSer
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// With a client in use, the node stays until the container disposes it, which is after the services that depend
-    /// on that client: they release their locks and leases only then.
+    /// Stops the node unless its client is in use. In that case the container disposes the node after the client's
+    /// users, which release their locks and leases only when they are disposed.
     /// </summary>
     public Task StoppedAsync(CancellationToken cancellationToken) =>
         node.HasClient ? Task.CompletedTask : node.DisposeAsync().AsTask();

@@ -2,7 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>The program's loggers, told of settings by the names that its owner knows.</summary>
+/// <summary>
+/// Wraps the application's loggers, and replaces flag names in messages with <see cref="KvorumOptions"/> property
+/// names.
+/// </summary>
 internal sealed class EmbeddedLoggers(ILoggerFactory inner) : ILoggerFactory
 {
     public ILogger CreateLogger(string categoryName) => new Translator(inner.CreateLogger(categoryName));

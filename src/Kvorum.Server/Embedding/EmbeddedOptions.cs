@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Makes a node's settings of those of the program around it, and checks them when the program starts.
+/// Converts an application's <see cref="KvorumOptions"/> to server options, and validates them at startup.
 /// </summary>
 internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateOptions<KvorumOptions>
 {
@@ -15,7 +15,8 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     {
         if (ToolHost.IsBuild)
         {
-            return ValidateOptionsResult.Skip; // They are not used, and may name files of the deployed machine.
+            // A build ignores the options, which may name files that exist only in production.
+            return ValidateOptionsResult.Skip;
         }
 
         try
@@ -31,8 +32,10 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     }
 
     /// <param name="key">The name given to AddKvorum; empty for none.</param>
-    /// <param name="root">What a relative data path begins at.</param>
-    /// <exception cref="ArgumentException">What the others need to find this node is missing or unclear.</exception>
+    /// <param name="root">The base directory for relative paths.</param>
+    /// <exception cref="ArgumentException">
+    /// A setting, such as the node's name or peer URL, is missing or ambiguous.
+    /// </exception>
     public static ServerOptions Of(KvorumOptions options, string key, string root)
     {
         var others = options.Members.Where(member => member.Key != options.Name).ToArray();
@@ -73,11 +76,13 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
         };
     }
 
-    /// <summary>Whether the options leave the node alone, in the default directory.</summary>
+    /// <summary>Whether the options describe a single-node cluster in the default directory.</summary>
     public static bool IsAloneByDefault(KvorumOptions options) => options is { DataPath: null, JoinUrls: [] }
         && options.Members.Keys.All(member => member == options.Name);
 
-    /// <summary>Configuration binds HOST:PORT to a relative URI, or to one whose scheme is the host.</summary>
+    /// <summary>
+    /// Adds a missing scheme. Configuration binds HOST:PORT to a relative URI, or to one whose scheme is the host.
+    /// </summary>
     private static Uri WithScheme(Uri url, KvorumOptions options)
     {
         var usesTls = options.ClientTls.CertificatePath is not null;

@@ -4,12 +4,12 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The calls under text and JSON keys, over bytes.</summary>
+/// <summary>The byte-level operations shared by <see cref="TextKeys"/> and <see cref="JsonKeys"/>.</summary>
 internal static class KeyCalls
 {
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Keys and texts that no UTF-8 can say, or that are none, are refused and not mended.</summary>
+    /// <summary>Strict UTF-8, which throws on invalid text instead of substituting characters.</summary>
     public static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     public static async Task<KeyValue?> FindAsync(
@@ -26,10 +26,8 @@ internal static class KeyCalls
     public static async Task<bool> DeleteAsync(IKvorum kvorum, string key, CancellationToken cancel) =>
         (await ProposeAsync(kvorum, new DeleteRange(BytesOf(key), default), cancel).ConfigureAwait(false)).Count > 0;
 
-    /// <summary>
-    /// Runs an operation if the key was last written at a revision; both are decided in one step of the state machine.
-    /// </summary>
-    /// <param name="expectedRevision">0: there is no such key.</param>
+    /// <summary>Atomically runs an operation if the key was last written at the expected revision.</summary>
+    /// <param name="expectedRevision">0 if the key must not exist.</param>
     public static async Task<bool> TryAsync(
         IKvorum kvorum, string key, long expectedRevision, TxnOperation operation, CancellationToken cancel)
     {

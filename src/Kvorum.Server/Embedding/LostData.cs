@@ -3,13 +3,13 @@ using System.Globalization;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A cluster that was founded again on empty disks has its former id. A backup with that id and a revision that the
-/// cluster has not reached shows that it has lost data, unless another cluster with the same settings wrote it.
+/// Evidence that a cluster has lost data. A cluster recreated on empty disks gets its former id, so a backup with that
+/// id and a higher revision indicates a loss, unless another cluster with the same settings wrote it.
 /// </summary>
 /// <param name="Known">All backups with this id when the node started.</param>
 internal sealed record LostData(string BackupFile, long Revision, ulong Cluster, string[] Known, string DataPath)
 {
-    /// <summary>In the data directory, so that a restart does not hide a loss.</summary>
+    /// <summary>A marker file in the data directory, so that a restart does not hide a loss.</summary>
     private const string MarkerName = "started-empty";
 
     /// <summary>Whether the node started on an empty directory, and no check has cleared it since.</summary>
@@ -24,14 +24,18 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         return isEmpty || File.Exists(marker);
     }
 
-    /// <summary>Backups that cannot be listed, as before their mount is there, prove nothing.</summary>
+    /// <summary>
+    /// Removes the marker, but only if the backup directory can be listed. It may not be mounted yet.
+    /// </summary>
     public static void EndSuspicion(string dataPath, string backupPath) => TryChange(() =>
     {
         _ = Directory.GetFiles(backupPath);
         File.Delete(Path.Combine(dataPath, MarkerName));
     });
 
-    /// <summary>The loss ends when the backups are moved away, or their owner is alive. Blocks on the disk.</summary>
+    /// <summary>
+    /// Dismisses the loss if the backup was moved away, or its cluster is still writing backups. Blocks on the disk.
+    /// </summary>
     public bool TryDismiss()
     {
         var isDismissed = !File.Exists(BackupFile) || HasOwnerWrittenAgain();
@@ -70,7 +74,7 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // A disk that fails has its own report.
+            // Disk failures are reported elsewhere.
         }
     }
 

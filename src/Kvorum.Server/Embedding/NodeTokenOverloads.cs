@@ -6,10 +6,13 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>Lets a node's calls take a token as the next argument, or as <c>cancellationToken</c>.</summary>
+/// <summary>
+/// Overloads that accept a cancellation token directly after the required arguments, or by the name
+/// <c>cancellationToken</c>.
+/// </summary>
 /// <remarks>
-/// The methods themselves call it <c>cancel</c>, and some have optional parameters before it. These overloads take it
-/// as <c>in</c>, so a call that also fits another method still means that one.
+/// The original methods name the token <c>cancel</c>, and some have optional parameters before it. These overloads
+/// declare it as <c>in</c>, so overload resolution still prefers any other method that matches.
 /// </remarks>
 public static class NodeTokenOverloads
 {

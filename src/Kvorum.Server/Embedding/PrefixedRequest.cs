@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A request below a prefix of the program's choice, shown to the node's routes as if it had come to a port of the
-/// node's own. They read keys from the raw target, so that is cut, too; all is put back for who comes after them.
+/// Strips the application's route prefix from a request while the node's routes handle it, and restores it afterwards.
+/// The raw target is stripped too, because the routes read keys from it.
 /// </summary>
 internal static class PrefixedRequest
 {
@@ -26,7 +26,7 @@ internal static class PrefixedRequest
 
         if (!rest.HasValue && HttpMethods.IsGet(request.Method) && RequestHeaders.PrefersHtml(request))
         {
-            // The page names its files by paths that begin here: a browser needs the slash at the end.
+            // The dashboard uses relative links, which need the trailing slash.
             http.Response.Redirect($"{matched.ToUriComponent().Split('/')[^1]}/");
             return;
         }
@@ -47,8 +47,8 @@ internal static class PrefixedRequest
     }
 
     /// <summary>
-    /// What stands behind the prefix, untouched; null when the prefix stands there in another way: behind dots, or
-    /// percent-encoded.
+    /// Returns the raw target after the prefix; null if it does not start with the literal prefix, because of dot
+    /// segments or percent-encoding.
     /// </summary>
     private static string? Below(string rawTarget, string prefix)
     {

@@ -4,7 +4,9 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Kvorum.Server;
 
-/// <summary>Recognizes the tools that run an application's startup code without meaning its data.</summary>
+/// <summary>
+/// Detects build and test tools, which run an application's startup code but must not use its real data.
+/// </summary>
 internal static class ToolHost
 {
     /// <summary>Build-time OpenAPI generation by ASP.NET Core, Swashbuckle or NSwag.</summary>
@@ -12,14 +14,18 @@ internal static class ToolHost
         is "GetDocument.Insider" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
     /// <summary>
-    /// The host has <c>WebApplicationFactory</c>'s server. Resolving the server would create Kestrel too early.
+    /// Whether the host uses <c>WebApplicationFactory</c>'s server. It inspects the registrations, because resolving
+    /// the server would create Kestrel too early.
     /// </summary>
     public static bool IsTest(IServiceCollection services) => services
         .Where(service => service.ServiceType == typeof(IServer) && !service.IsKeyedService)
         .Select(service => service.ImplementationType ?? service.ImplementationFactory?.Target?.GetType())
         .Any(IsTestType);
 
-    /// <summary>The server is registered by its type, or by a method of the factory, which users derive from.</summary>
+    /// <summary>
+    /// Whether a type is the test server, or the factory that registers it. Base types count, because users derive from
+    /// the factory.
+    /// </summary>
     private static bool IsTestType(Type? type) => type is not null
         && (type.Namespace is "Microsoft.AspNetCore.TestHost" or "Microsoft.AspNetCore.Mvc.Testing"
             || IsTestType(type.BaseType));

@@ -3,13 +3,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Strict reading of JSON bodies: every deviation is named with what was expected.</summary>
+/// <summary>Parses JSON request bodies strictly. Each error says what was expected.</summary>
 internal static class JsonInput
 {
     private static readonly JsonDocumentOptions Options = new() { AllowDuplicateProperties = false, MaxDepth = 16 };
 
     /// <exception cref="ProblemException">
-    /// The body is too large, not announced as JSON, malformed, or no object.
+    /// The body is too large, has another content type, is malformed, or is not an object.
     /// </exception>
     public static async ValueTask<JsonDocument> ReadAsync(HttpContext http)
     {
@@ -39,7 +39,7 @@ internal static class JsonInput
     }
 
     /// <exception cref="JsonException">
-    /// The text is no JSON, names a property twice, or holds text that is none.
+    /// The text is not JSON, repeats a property, or contains an unpaired surrogate.
     /// </exception>
     public static JsonDocument Parse(ReadOnlyMemory<byte> body)
     {
@@ -49,7 +49,7 @@ internal static class JsonInput
         }
         catch (InvalidOperationException e)
         {
-            // What the framework throws when it compares property names and one is half a surrogate pair.
+            // System.Text.Json throws this when it compares a property name that has an unpaired surrogate.
             throw new JsonException("an unpaired surrogate", e);
         }
     }
@@ -64,7 +64,7 @@ internal static class JsonInput
     }
 
     /// <exception cref="ProblemException">
-    /// <paramref name="element"/> is no object, or has a property that is not named here.
+    /// <paramref name="element"/> is not an object, or has a property that is not in <paramref name="names"/>.
     /// </exception>
     public static void CheckObject(JsonElement element, string where, params ReadOnlySpan<string> names)
     {
@@ -84,7 +84,7 @@ internal static class JsonInput
         }
     }
 
-    /// <summary>A string as its UTF-8 bytes, or <c>{"base64": "…"}</c> as what it holds.</summary>
+    /// <summary>Returns the UTF-8 bytes of a string, or the decoded bytes of <c>{"base64": "…"}</c>.</summary>
     public static byte[] BytesOf(JsonElement element, string where)
     {
         const string Expected = "a string or {\"base64\": \"…\"}";
@@ -135,7 +135,7 @@ internal static class JsonInput
         }
         catch (InvalidOperationException)
         {
-            return "\uFFFD"; // Half a surrogate pair: equal to no name that is known.
+            return "\uFFFD"; // The name has an unpaired surrogate, so return one that matches no known name.
         }
     }
 }

@@ -5,14 +5,14 @@ namespace Kvorum.Server.Rest;
 /// <summary>Responds with a document of <see cref="ServerJson"/>.</summary>
 internal static class JsonResponse
 {
-    /// <summary>Forbids caching.</summary>
+    /// <summary>Sends a document and forbids caching.</summary>
     public static Task SendAsync<T>(HttpContext http, T document, int status = StatusCodes.Status200OK)
     {
         http.Response.Headers.CacheControl = "no-store";
         return WriteAsync(http, document, status);
     }
 
-    /// <summary>Leaves Cache-Control as it is.</summary>
+    /// <summary>Sends a document without changing Cache-Control.</summary>
     public static async Task WriteAsync<T>(HttpContext http, T document, int status)
     {
         using var body = new ResponseBuffer();

@@ -6,7 +6,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Keys in paths, and keys and values in JSON.</summary>
+/// <summary>Decodes keys in URL paths, and encodes keys and values in JSON.</summary>
 internal static class KeyText
 {
     public const int SegmentBytes = 3 * 1024;
@@ -61,7 +61,9 @@ internal static class KeyText
         return Base64Url.TryDecodeFromChars(text, bytes, out _);
     }
 
-    /// <summary>Writes bytes as text where they are text, else as base64, and says which.</summary>
+    /// <summary>
+    /// Writes bytes as text if they are valid UTF-8 and otherwise as base64, plus a property that names the encoding.
+    /// </summary>
     public static void Write(Utf8JsonWriter json, string name, string encodingName, ReadOnlySpan<byte> bytes)
     {
         var isText = WriteValue(json, name, bytes);
@@ -91,7 +93,7 @@ internal static class KeyText
         return isText;
     }
 
-    /// <summary>The bytes of a string, or null when it holds half a surrogate pair, which is no text.</summary>
+    /// <summary>Returns a JSON string's UTF-8 bytes; null if it contains an unpaired surrogate.</summary>
     public static byte[]? Utf8BytesOf(JsonElement text)
     {
         try
@@ -100,7 +102,7 @@ internal static class KeyText
         }
         catch (InvalidOperationException)
         {
-            return null; // The only way the framework says that an escape is half a pair.
+            return null; // This exception is the only way System.Text.Json reports an unpaired surrogate.
         }
     }
 }

@@ -2,10 +2,12 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
-/// <summary>Where the members serve the dashboard. A page from one member may fail over to another.</summary>
+/// <summary>
+/// The origins at which other members serve the dashboard. A page from one member may fail over to another.
+/// </summary>
 internal static class MemberOrigins
 {
-    /// <summary>The other members' advertised client URLs that mean the same host to the caller's browser.</summary>
+    /// <summary>Returns the other members' advertised client URLs that the caller's browser can use.</summary>
     public static IEnumerable<Uri> Of(MemberDirectory directory, HttpRequest request)
     {
         // For a remote browser, a loopback URL is some other program on its own machine.

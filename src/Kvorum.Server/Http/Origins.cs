@@ -8,11 +8,10 @@ using Microsoft.Extensions.Primitives;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Which pages may use the client port from a browser. Any page that a person opens can send requests here, and some
-/// without asking first (a form, or a body without a type). So what comes from a page changes nothing, and becomes no
-/// WebSocket, unless a member served the page or the options name its origin; and only those may read answers
-/// (the CORS protocol of the Fetch standard). A stranger's name can be made to lead here after its page was loaded, and
-/// to the browser it is this node's own then: so browsers must call this node by a name that it knows.
+/// Protects the client port from untrusted web pages. Any page can send requests here, some without a CORS preflight (a
+/// form, or a body without a content type). A page may therefore write, open a WebSocket or read responses only if a
+/// member served it or the options allow its origin. To prevent DNS rebinding, browsers must also address this node by
+/// an IP address or a known host name.
 /// </summary>
 internal sealed class Origins(ServerContext context)
 {
@@ -27,27 +26,33 @@ internal sealed class Origins(ServerContext context)
         .Select(url => url.Host).Concat(["localhost", Environment.MachineName, Dns.GetHostName()])
         .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Answers a browser's question beforehand, marks what its page may read, and refuses strangers.</summary>
+    /// <summary>
+    /// Adds middleware that handles CORS preflights, sets the CORS headers, and rejects untrusted origins.
+    /// </summary>
     public void Use(IApplicationBuilder app) => app.Use(next => http =>
         IsOfBrowser(http.Request.Headers) ? HandleAsync(http, next) : next(http));
 
-    /// <summary>The page is one that this node served, by a name that leads here.</summary>
+    /// <summary>
+    /// Whether the request comes from a page that this node served under one of its known host names.
+    /// </summary>
     public bool IsOwn(HttpRequest request) =>
         Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var page)
         && string.Equals(page.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
         && LeadsHere(request.Host);
 
-    /// <summary>The page is another member's dashboard that has failed over to this node.</summary>
+    /// <summary>
+    /// Whether the request comes from another member's dashboard, which has failed over to this node.
+    /// </summary>
     public bool IsOfMember(HttpRequest request) => MemberOrigins.Include(context.Members, request);
 
-    /// <summary>Whether a name, as the caller calls this node, is one of its own or of those in the options.</summary>
+    /// <summary>Whether a Host header is an IP address, one of this node's names, or a name from the options.</summary>
     public bool LeadsHere(HostString name) =>
         IPAddress.TryParse(name.Host, out _) || _ownNames.Contains(name.Host);
 
     /// <summary>
-    /// When a page reads its own site, browsers name no origin, over plain HTTP no Sec-Fetch-Site either, and some let
-    /// the page choose their User-Agent. Languages are always there, if need be empty. Node.js names them, too, but
-    /// with a mode and no site, which no browser does and no page can make it do.
+    /// Whether a request comes from a browser. A same-origin read has no Origin, over plain HTTP no Sec-Fetch-Site, and
+    /// possibly a forged User-Agent, but it always has Accept-Language. Node.js sends that too, but with Sec-Fetch-Mode
+    /// and no Sec-Fetch-Site, which no page can make a browser do.
     /// </summary>
     public static bool IsOfBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0
@@ -72,7 +77,7 @@ internal sealed class Origins(ServerContext context)
 
         if (isNamed || IsOfMember(request))
         {
-            // At the last moment: a failure clears what was set before it.
+            // Set the headers just before sending, because an error response clears earlier ones.
             http.Response.OnStarting(() => Mark(http));
             var asksFirst = HttpMethods.IsOptions(request.Method)
                 && request.Headers.ContainsKey("Access-Control-Request-Method");

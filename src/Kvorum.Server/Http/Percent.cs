@@ -3,7 +3,7 @@ namespace Kvorum.Server.Rest;
 /// <summary>Percent-decoding to bytes (RFC 3986 §2.1), once and strictly.</summary>
 internal static class Percent
 {
-    /// <summary>Decodes a part of a path: a plus sign is itself.</summary>
+    /// <summary>Decodes part of a path, in which a plus sign is literal.</summary>
     /// <returns>
     /// False when a percent sign is not followed by two hexadecimal digits, or a character is not ASCII.
     /// </returns>
@@ -14,7 +14,7 @@ internal static class Percent
     public static bool TryDecodeForm(ReadOnlySpan<char> text, out byte[] bytes) =>
         TryDecode(text, plusIsSpace: true, out bytes);
 
-    /// <summary>Decodes a name or value of a form as it came in a body.</summary>
+    /// <summary>Decodes a name or value from a form body.</summary>
     public static bool TryDecodeForm(ReadOnlySpan<byte> text, out byte[] bytes)
     {
         bytes = [];

@@ -3,13 +3,13 @@ namespace Kvorum.Server.Rest;
 /// <summary>What is known about the effect of a refused or failed request.</summary>
 internal enum Outcome
 {
-    /// <summary>It never reached the log.</summary>
+    /// <summary>The request never reached the log.</summary>
     NotProposed = 0,
 
-    /// <summary>It changed nothing, for sure.</summary>
+    /// <summary>The request definitely changed nothing.</summary>
     NoEffect = 1,
 
-    /// <summary>It may have been applied, or may still be.</summary>
+    /// <summary>The request may have been applied, or may still be.</summary>
     Unknown = 2,
 }
 
@@ -145,7 +145,7 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem ReadTimeout =
         new("read-timeout", 503, "The read could not be confirmed in time", Outcome.NoEffect);
 
-    /// <summary>Another node, to which a request was to be handed on.</summary>
+    /// <summary>The node to which a request should be forwarded is unreachable.</summary>
     public static readonly Problem NodeAway =
         new("node-away", 502, "The node is unreachable", Outcome.NotProposed);
 
@@ -161,7 +161,7 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     public static readonly Problem HostRefused =
         new("bad-request", 400, "The request is malformed", Outcome.NotProposed);
 
-    /// <summary>The problem's type: a name that outlives any host name.</summary>
+    /// <summary>The problem's type URI. It is a URN, so that it depends on no host name.</summary>
     public string Type => "urn:kvorum:problem:" + Name;
 
     /// <summary>A later try may succeed without any change by the caller.</summary>
@@ -174,24 +174,22 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
         _ => "unknown",
     };
 
-    /// <summary>A caller's words, shortened and quoted, for a message.</summary>
+    /// <summary>Truncates and quotes client input for an error message.</summary>
     public static string Quote(ReadOnlySpan<char> found) =>
         found.Length <= RestLimits.EchoMax ? $"'{found}'" : $"'{found[..RestLimits.EchoMax]}…'";
 }
 
-/// <summary>
-/// Ends the handling of a request with a problem; thrown only by what refuses a request before or after the node.
-/// </summary>
+/// <summary>Ends a request with a problem response. Only the HTTP layer throws it, never the node.</summary>
 internal sealed class ProblemException(Problem problem, string detail) : Exception(detail)
 {
     public Problem Problem { get; } = problem;
 
-    /// <summary>The key's mod revision now, 0 when it does not exist; null where it does not matter.</summary>
+    /// <summary>The key's current mod revision, or 0 if it does not exist; null if irrelevant to the problem.</summary>
     public long? CurrentRevision { get; init; }
 
-    /// <summary>Further members of the problem.</summary>
+    /// <summary>Additional JSON members of the problem details.</summary>
     public System.Text.Json.Nodes.JsonObject? More { get; init; }
 
-    /// <summary>The methods allowed here.</summary>
+    /// <summary>The value of the Allow header.</summary>
     public string? Allow { get; init; }
 }

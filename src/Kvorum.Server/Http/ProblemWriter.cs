@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Answers failures as problem details (RFC 9457).</summary>
+/// <summary>Writes failures as problem details (RFC 9457).</summary>
 internal static class ProblemWriter
 {
     public const string ContentType = "application/problem+json";
@@ -12,10 +12,10 @@ internal static class ProblemWriter
     /// <summary>Seconds after which a transient failure is worth another try.</summary>
     private const string RetryAfterSeconds = "1";
 
-    /// <summary>Keeps browsers from taking a stored value for a page or a script.</summary>
+    /// <summary>Stops browsers from interpreting a stored value as a page or script.</summary>
     public static void ForbidSniffing(HttpResponse response) => response.Headers.XContentTypeOptions = "nosniff";
 
-    /// <summary>The problem an expected failure of the node is.</summary>
+    /// <summary>Maps a node's exception to a problem.</summary>
     public static Problem Of(KvorumException failure) => failure switch
     {
         CallerRefusedException { Refusal: Refusal.PermissionDenied } => Problem.PermissionDenied,
@@ -40,12 +40,12 @@ internal static class ProblemWriter
     };
 
     /// <summary>
-    /// What a caller may read about a failure of the node: never the reason of a stop, which names files.
+    /// Returns the message to show to a client. It omits the reason for a stop, which may contain file paths.
     /// </summary>
     public static string DetailOf(KvorumException failure) =>
         failure is NodeStoppedException ? "The node has stopped; use another node." : failure.Message;
 
-    /// <summary>The problem a command's status is.</summary>
+    /// <summary>Throws the problem that corresponds to a command's status, unless the command succeeded.</summary>
     /// <exception cref="ProblemException">Any status but <see cref="CommandStatus.Ok"/>.</exception>
     public static void Check(CommandStatus status, long revision, long compactedRevision = 0)
     {
@@ -111,11 +111,12 @@ internal static class ProblemWriter
         var response = http.Response;
         if (response.HasStarted)
         {
-            http.Abort(); // Half an answer must not look like a whole one.
+            http.Abort(); // A partial response must not look complete.
             return;
         }
 
-        http.Features.Set<RequestMemory>(null); // It is released, and a failure must not be refused in turn.
+        // The reservation is already released, and an error response must not be rejected for lack of memory.
+        http.Features.Set<RequestMemory>(null);
         response.Clear();
         ForbidSniffing(response);
         if (problem.IsTransient)
@@ -145,7 +146,7 @@ internal static class ProblemWriter
         WriteBody(body, http, problem, detail, cause);
         if (problem == Problem.TooLarge)
         {
-            // The rest of the body is not worth keeping the connection for.
+            // Close the connection afterwards, rather than read all of the oversized body.
             response.Headers.Connection = HttpProtocol.IsHttp11(http.Request.Protocol) ? "close" : default;
         }
 
@@ -157,7 +158,7 @@ internal static class ProblemWriter
         }
     }
 
-    /// <summary>Sending the same request again cannot apply it twice.</summary>
+    /// <summary>Whether the client can retry without the risk of applying the request twice.</summary>
     private static bool IsRetrySafe(HttpContext http, Problem problem) =>
         problem.Outcome is not Outcome.Unknown
         || HttpMethods.IsGet(http.Request.Method)

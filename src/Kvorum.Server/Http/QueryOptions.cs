@@ -29,7 +29,9 @@ internal enum QueryFields
     Time = 1 << 20,
 }
 
-/// <summary>What the query parameters of a request say. Unknown, repeated and wrong ones are refused by name.</summary>
+/// <summary>
+/// The parsed query parameters of a request. An unknown, repeated or invalid one causes an error that names it.
+/// </summary>
 internal readonly struct QueryOptions()
 {
     /// <summary>The end of the year 9999.</summary>
@@ -38,7 +40,7 @@ internal readonly struct QueryOptions()
     private const string SortsExpected =
         "one of key, createRevision, modRevision, version, or one of these after a minus sign";
 
-    /// <summary>The parameters that were there.</summary>
+    /// <summary>The parameters that are present.</summary>
     public QueryFields Given { get; init; }
 
     public Consistency Consistency { get; init; } = Consistency.Linearizable;
@@ -51,10 +53,10 @@ internal readonly struct QueryOptions()
 
     public byte[] Prefix { get; init; } = [];
 
-    /// <summary>Where a part of a key ends; keys with more parts are folders. Empty: there are none.</summary>
+    /// <summary>The separator that groups keys into folders; empty for a flat listing.</summary>
     public byte[] Delimiter { get; init; } = [];
 
-    /// <summary>The first key to list; empty for the first of all.</summary>
+    /// <summary>The first key to list; empty to start at the beginning.</summary>
     public byte[] From { get; init; } = [];
 
     public int Limit { get; init; } = RestLimits.PageItemsDefault;
@@ -69,13 +71,13 @@ internal readonly struct QueryOptions()
 
     public string? Cursor { get; init; }
 
-    /// <summary>Only tells what would result.</summary>
+    /// <summary>Whether to only report the result of a change, without making it.</summary>
     public bool IsDryRun { get; init; }
 
-    /// <summary>The sequence of the last event that the caller has; null when it does not say.</summary>
+    /// <summary>The sequence number of the last event that the client has; null if not given.</summary>
     public long? After { get; init; }
 
-    /// <summary>Only what this node itself has.</summary>
+    /// <summary>Whether to return only this node's data.</summary>
     public bool IsOwnOnly { get; init; }
 
     /// <summary>How long the written key lives; 0 for no expiry.</summary>
@@ -86,12 +88,14 @@ internal readonly struct QueryOptions()
 
     public string? User { get; init; }
 
-    /// <summary>An empty name is refused: it is more often an unset variable than meant.</summary>
+    /// <summary>
+    /// The validated user name. An empty one is rejected, because it usually comes from an unset variable.
+    /// </summary>
     public string RequiredUser => User is { Length: > 0 } && AuthLimits.CheckName(User) is null
         ? User
         : throw Wrong("user", $"a name of 1 to {AuthLimits.NameBytesMax} bytes without control characters", User);
 
-    /// <summary>The prefix, where it must be no longer than that of a quota.</summary>
+    /// <summary>The prefix, checked against the length limit of quota prefixes.</summary>
     public byte[] ShortPrefix => Prefix.Length <= PrefixQuota.PrefixBytesMax
         ? Prefix
         : throw new ProblemException(

@@ -7,10 +7,12 @@ namespace Kvorum.Server.Rest;
 /// <summary>Reads a request's body up to the limit.</summary>
 internal static class RequestBody
 {
-    /// <param name="copies">How many times its size the body occupies; the default suits JSON and forms.</param>
-    /// <param name="limit">In bytes; by default that of a request.</param>
-    /// <exception cref="Kvorum.Node.OverloadedException">The memory budget has no room for it.</exception>
-    /// <exception cref="ProblemException">The body passes the limit.</exception>
+    /// <param name="copies">
+    /// The memory to reserve, as a multiple of the body's size. The default suits JSON and forms.
+    /// </param>
+    /// <param name="limit">The maximum size in bytes; by default the request size limit.</param>
+    /// <exception cref="Kvorum.Node.OverloadedException">The memory budget is exhausted.</exception>
+    /// <exception cref="ProblemException">The body exceeds the limit.</exception>
     public static async ValueTask<ReadOnlyMemory<byte>> ReadAsync(
         HttpContext http, int copies = MemoryCosts.EscapedCopies, int? limit = null)
     {
@@ -70,8 +72,8 @@ internal static class RequestBody
     }
 
     /// <summary>
-    /// Reads and drops the rest of a refused body, within limits: a caller that is still sending when the connection
-    /// closes would see a broken pipe instead of the answer.
+    /// Reads and discards the rest of a rejected body, within limits. A client that is still sending when the
+    /// connection closes would see a broken pipe instead of the response.
     /// </summary>
     public static async Task DiscardAsync(HttpContext http)
     {
@@ -100,7 +102,7 @@ internal static class RequestBody
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
         {
-            // The caller stopped, or was too slow: it had its chance to hear the answer.
+            // The client disconnected or was too slow. It has had time to read the response.
         }
     }
 
@@ -108,7 +110,7 @@ internal static class RequestBody
         new(Problem.TooLarge, $"Body: expected at most {bytesMax} bytes, found more.");
 
     /// <summary>
-    /// Our own limit is checked while reading and answers in our own words; the host's would cut in first.
+    /// Disables Kestrel's body size limit, which would otherwise trigger before our own limit and its clearer error.
     /// </summary>
     public static void LiftHostLimit(HttpContext http)
     {

@@ -8,13 +8,13 @@ using Microsoft.Net.Http.Headers;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Request headers with a meaning of their own: conditions and the idempotency key.</summary>
+/// <summary>Parses the Accept, conditional and Idempotency-Key request headers.</summary>
 internal static class RequestHeaders
 {
     public const string IdempotencyKey = "Idempotency-Key";
 
     /// <summary>
-    /// A browser says that it prefers pages. Who takes anything, or JSON as gladly, is a program.
+    /// Whether the Accept header ranks HTML above JSON, as browsers do. Wildcards and ties count as programs.
     /// </summary>
     public static bool PrefersHtml(HttpRequest request)
     {
@@ -33,8 +33,8 @@ internal static class RequestHeaders
     }
 
     /// <summary>
-    /// Makes a client session of one command out of the caller's key: the same key is the same session, so that a retry
-    /// is answered with what the first try did, on any node and after any crash (thesis §6.3).
+    /// Derives a one-command client session from the Idempotency-Key header. Equal keys give the same session, so a
+    /// retry gets the first attempt's result, on any node and after any crash (thesis §6.3).
     /// </summary>
     /// <exception cref="ProblemException">The header is repeated, empty, too long, or not visible ASCII.</exception>
     public static SessionStamp? Session(HttpContext http)
@@ -61,11 +61,11 @@ internal static class RequestHeaders
     }
 
     /// <summary>
-    /// The condition a write states in If-Match or If-None-Match (RFC 9110 §13.1), as a compare of the state machine;
-    /// null when it states none.
+    /// Converts a write's If-Match or If-None-Match header (RFC 9110 §13.1) to a transaction compare; null if it has
+    /// neither.
     /// </summary>
     /// <exception cref="ProblemException">
-    /// Both are given, or one is not a single entity tag of this interface.
+    /// Both headers are present, or the value is not "*" or a single quoted revision.
     /// </exception>
     public static Compare? Condition(HttpContext http, byte[] key)
     {
@@ -88,7 +88,7 @@ internal static class RequestHeaders
     }
 
     /// <summary>
-    /// Whether one of the entity tags of If-None-Match is that of <paramref name="modRevision"/> (RFC 9110 §13.1.2).
+    /// Whether If-None-Match holds: none of its entity tags matches <paramref name="modRevision"/> (RFC 9110 §13.1.2).
     /// </summary>
     public static bool NoneMatchHolds(StringValues tags, long modRevision)
     {

@@ -4,8 +4,8 @@ using System.Text.Unicode;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// The target of a request as it stood on the request line. The host's own path is percent-decoded and has its
-/// <c>..</c> segments resolved, which would make keys such as <c>a/../b</c> unreachable; this one is untouched.
+/// The raw target from the request line. ASP.NET Core's path is percent-decoded and has its <c>..</c> segments
+/// resolved, which would make keys such as <c>a/../b</c> unreachable.
 /// </summary>
 internal readonly struct RequestTarget
 {

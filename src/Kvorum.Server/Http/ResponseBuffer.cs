@@ -5,13 +5,11 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Collects a body in rented memory, so that its length is known before the first byte leaves.</summary>
-/// <param name="memory">Is charged as the body grows; for bodies that can be many megabytes.</param>
+/// <summary>Buffers a response body, so that its length is known before it is sent.</summary>
+/// <param name="memory">The reservation to grow with the body. Pass it for bodies that can be many megabytes.</param>
 internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWriter<byte>, IDisposable
 {
-    /// <summary>
-    /// Text is written as it is, not as \u escapes: every answer forbids browsers to take it for a page.
-    /// </summary>
+    /// <summary>Uses relaxed escaping, which is safe because every response has a "nosniff" header.</summary>
     private static readonly JsonWriterOptions JsonOptions = new()
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,

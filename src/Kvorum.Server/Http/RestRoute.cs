@@ -18,8 +18,8 @@ internal enum Verbs
 }
 
 /// <summary>
-/// One row of the route table. Rows may share a template; the first of them decides which paths match, and who is told
-/// that a method is not allowed.
+/// One row of the route table. Rows may share a template. The first of them then decides which paths match, and which
+/// access rule applies to unsupported methods.
 /// </summary>
 /// <param name="Template">
 /// <c>{name}</c> matches one non-empty segment, and a final <c>{*name}</c> the rest of the path, even if it is empty.
@@ -29,12 +29,14 @@ internal sealed record RestRoute(Verbs Verbs, string Template, Access Access, Re
     /// <summary>The path in the OpenAPI document, in spans and in the audit log.</summary>
     public string Name { get; } = Template.Replace("{*", "{", StringComparison.Ordinal);
 
-    /// <summary>Replaces the template's test of the path, from its first parameter on.</summary>
+    /// <summary>
+    /// A custom matcher to use instead of the template. It receives the path from the first parameter on.
+    /// </summary>
     public Func<ReadOnlySpan<char>, bool>? Matches { get; init; }
 
     /// <summary>Replaces <see cref="Access"/> for a request that prefers HTML.</summary>
     public Access? HtmlAccess { get; init; }
 
-    /// <summary>Replaces the 405 response to a method without a row.</summary>
+    /// <summary>Handles unsupported methods, instead of the default 405 response.</summary>
     public RestHandler? OtherMethods { get; init; }
 }

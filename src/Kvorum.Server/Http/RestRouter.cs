@@ -62,7 +62,9 @@ internal sealed class RestRouter
 
         public string Allow { get; }
 
-        /// <summary>For a method without a row, a route that refuses it.</summary>
+        /// <summary>
+        /// Returns the route for an HTTP method, or one that rejects the method if it is unsupported.
+        /// </summary>
         public RestRoute RouteOf(string method)
         {
             var verb = HttpMethods.IsGet(method) ? Verbs.Get

@@ -1,12 +1,12 @@
 namespace Kvorum.Server;
 
-/// <summary>Paths without symbolic links, to tell where a file really is.</summary>
+/// <summary>Resolves symbolic links in paths.</summary>
 internal static class RealPath
 {
-    /// <summary>As in Linux; it ends a loop of links.</summary>
+    /// <summary>The maximum number of links to follow, as in Linux. It breaks cycles.</summary>
     private const int LinksMax = 40;
 
-    /// <summary>The path need not exist.</summary>
+    /// <summary>Returns the full path with all links resolved. The path need not exist.</summary>
     public static string Of(string path)
     {
         var links = 0;

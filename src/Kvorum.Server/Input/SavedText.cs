@@ -19,7 +19,9 @@ internal static class SavedText
         new UnicodeEncoding(bigEndian: true, byteOrderMark: true, throwOnInvalidBytes: true),
     ];
 
-    /// <summary>UTF-8 without a byte order mark. Invalid input stays as it is, for its parser to refuse.</summary>
+    /// <summary>
+    /// Converts text to UTF-8 without a byte order mark. Invalid input is left unchanged for the parser to reject.
+    /// </summary>
     public static ReadOnlyMemory<byte> ToUtf8(ReadOnlyMemory<byte> bytes)
     {
         try

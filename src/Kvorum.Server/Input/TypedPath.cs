@@ -1,19 +1,17 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Paths that no shell has processed. Almost any text is a valid relative path, so a stray quote would silently put
-/// data beside the volume that was meant.
+/// Cleans and checks paths that no shell has processed. Almost any text is a valid relative path, so a stray quote
+/// would silently put data outside the intended volume.
 /// </summary>
 internal static class TypedPath
 {
     private static readonly char[] Separators = [Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar];
 
-    /// <summary>
-    /// The path that was meant: without quotes and white space around it, and with the home directory for "~".
-    /// </summary>
+    /// <summary>Returns the intended path: removes surrounding quotes and white space, and expands "~".</summary>
     /// <param name="isInUse">Whether to keep the path exactly as typed; by default, if it is an existing file.</param>
-    /// <param name="root">Where a relative path begins; by default it stays relative.</param>
-    /// <exception cref="FormatException">The meaning is unclear; the message says what was expected.</exception>
+    /// <param name="root">The base for a relative path; by default the path stays relative.</param>
+    /// <exception cref="FormatException">The path looks mistyped; the message says what was expected.</exception>
     public static string Resolve(string text, Func<string, bool>? isInUse = null, string root = "")
     {
         if ((isInUse ?? File.Exists)(Path.Combine(root, text)))
@@ -40,8 +38,8 @@ internal static class TypedPath
         return path;
     }
 
-    /// <summary>The same for the value of an option.</summary>
-    /// <exception cref="ArgumentException">The meaning is unclear; the message names option and value.</exception>
+    /// <summary>Like <see cref="Resolve"/>, but names the option in the error.</summary>
+    /// <exception cref="ArgumentException">The path looks mistyped.</exception>
     public static string ResolveOption(string option, string text, Func<string, bool>? isInUse = null, string root = "")
     {
         try

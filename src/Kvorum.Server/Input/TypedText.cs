@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Text as people supply it. Environment files, unit files and manifests are not read by a shell, so their quotes and
-/// carriage returns arrive as part of the value.
+/// Cleans and quotes text that users supply. Environment files, unit files and manifests are not read by a shell, so
+/// their quotes and carriage returns arrive as part of the value.
 /// </summary>
 internal static class TypedText
 {
@@ -35,7 +35,7 @@ internal static class TypedText
         return rest.ToString();
     }
 
-    /// <summary>A value for a message: one line in single quotes, different for different values.</summary>
+    /// <summary>Quotes a value for a message, on one line and escaped unambiguously.</summary>
     public static string Quote(string text) => $"'{Escape(text.Replace(@"\", @"\\", StringComparison.Ordinal))}'";
 
     /// <summary>Writes characters that cannot be seen, or that act on a terminal, as \r or \u00a0.</summary>
@@ -48,7 +48,7 @@ internal static class TypedText
         _ => letter.ToString(),
     }));
 
-    /// <summary>Another program's text, for a message: escaped, and cut after a length.</summary>
+    /// <summary>Escapes and truncates untrusted text for a message.</summary>
     public static string Excerpt(string text, int lengthMax = 128) =>
         Escape(text.Length > lengthMax ? $"{text[..lengthMax]}..." : text);
 

@@ -4,17 +4,17 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Runs the server's background jobs and timers, logs an exception that escapes one, and repeats it. No task that it
-/// returns ever fails. Thread-safe.
+/// Runs the server's background jobs and timers. If one throws, it logs the exception and restarts the job. The
+/// returned tasks never fail. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The token source has no timer, and a job that hangs may use it after the stop.
 internal sealed class JobRunner(ILogger logger, TimeProvider time)
 #pragma warning restore CA1001
 {
-    /// <summary>So many failures in a row are persistent.</summary>
+    /// <summary>The number of consecutive failures after which a job counts as persistently failing.</summary>
     public const int FailuresMax = 10;
 
-    /// <summary>A job that ran this long before it failed again had recovered.</summary>
+    /// <summary>A run that lasts this long resets the count of consecutive failures.</summary>
     public static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
 
     /// <summary>Each job is logged at most once in this time.</summary>
@@ -25,7 +25,7 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
     private readonly Lock _lock = new();
     private readonly Dictionary<Job, (long Count, long LoggedAt)> _failures = [];
 
-    /// <summary>Raised at each failure from the <see cref="FailuresMax"/>th in a row.</summary>
+    /// <summary>Raised on each failure once a job has failed <see cref="FailuresMax"/> times in a row.</summary>
     public event Action<Job, Exception>? KeepsFailing;
 
     public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
@@ -65,7 +65,7 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>Runs work that its next trigger repeats, so a failure is only logged.</summary>
+    /// <summary>Runs work once. A failure is only logged, because the next trigger runs it again.</summary>
     public async Task RunOnceAsync(Job job, Func<Task> run)
     {
         if (await AttemptAsync(job, run).ConfigureAwait(false) is { } error)
@@ -77,7 +77,9 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
     /// <summary>The server's clock, with timers that run as this job.</summary>
     public TimeProvider ClockFor(Job job) => new JobClock(this, job, time);
 
-    /// <summary>Ends the jobs of <see cref="Start"/>. What the stop interrupts is not a failure.</summary>
+    /// <summary>
+    /// Stops the jobs that <see cref="Start"/> began. Exceptions caused by stopping are not reported.
+    /// </summary>
     public async Task StopAsync()
     {
         await Task.WhenAll([_stop.CancelAsync(), .. _started.Select(started => started.Running)])
@@ -88,7 +90,9 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>The application's logger may be what fails, and then nobody can be told.</summary>
+    /// <summary>
+    /// Reports a failure, ignoring further exceptions, because the application's logger may itself be failing.
+    /// </summary>
     private static void IgnoreFailure(Action report)
     {
         try
@@ -97,7 +101,7 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
         catch (Exception)
         {
-            // The job is repeated all the same.
+            // The job is restarted regardless.
         }
     }
 

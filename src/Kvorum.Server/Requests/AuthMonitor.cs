@@ -13,7 +13,10 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Without a root user, authentication is off and there is nothing to revoke.</summary>
+    /// <summary>
+    /// The slower polling interval while there is no root user. Authentication is then off, so there is nothing to
+    /// revoke.
+    /// </summary>
     private static readonly TimeSpan IntervalWithoutRoot = TimeSpan.FromMilliseconds(500);
 
     private readonly ConcurrentDictionary<Subscription, Action> _subscribers = new();
@@ -58,7 +61,10 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
         }
     }
 
-    /// <summary>Not part of enabling, because an imported store is enabled already.</summary>
+    /// <summary>
+    /// Proposes the secret for member tokens. This is separate from enabling authentication, because an imported store
+    /// may already have it enabled.
+    /// </summary>
     private async Task CreateMemberSecretAsync()
     {
         try

@@ -5,8 +5,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Authenticates the sender of one request and decides what it may do. Reads are decided here, before and after they
-/// run. Writes are screened here and decided when they are applied.
+/// Authenticates and authorizes one request. Reads are checked here, both before and after they run. Writes get a
+/// preliminary check here, and the final one when the state machine applies them.
 /// </summary>
 internal sealed class Caller : IDisposable
 {
@@ -19,12 +19,15 @@ internal sealed class Caller : IDisposable
     private string? _claimedUser;
     private bool _hasCaughtUp;
 
-    /// <summary>The rules by which a status request or login is judged while the current ones are unknown.</summary>
+    /// <summary>
+    /// The users and roles from this node's log, used for status requests and logins while the current ones are
+    /// unknown.
+    /// </summary>
     private AuthState? _loggedAuth;
     private CancellationTokenSource? _revoked;
     private IDisposable? _subscription;
 
-    /// <param name="method">The HTTP method, for which a member's token is valid.</param>
+    /// <param name="method">The HTTP method, to which a member token is bound.</param>
     public Caller(
         RequestGate gate, IRequestDeadline deadline, Credentials credentials, FrontEnd frontEnd, string method,
         IPAddress? address)
@@ -39,10 +42,10 @@ internal sealed class Caller : IDisposable
     /// <summary>Null until credentials have been verified.</summary>
     public Principal? Principal { get; private set; }
 
-    /// <summary>It sent a token or a password, valid or not.</summary>
+    /// <summary>Whether the request has a token or password, valid or not.</summary>
     public bool HasCredentials => _credentials.Header is not null;
 
-    /// <summary>Its token is of the kind that only the issuing process accepts.</summary>
+    /// <summary>Whether the request has a local token, which only the issuing process accepts.</summary>
     public bool HasLocalToken => LocalTokens.IsLocal(_credentials.Token);
 
     /// <summary>The rule that admitted the request.</summary>
@@ -51,7 +54,7 @@ internal sealed class Caller : IDisposable
     /// <summary>The gRPC method, or the HTTP method and route.</summary>
     public string Action => _frontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action;
 
-    /// <summary>After a wrong password, the user whose password it was meant to be.</summary>
+    /// <summary>The user name for the audit log. After a wrong password, it is the claimed user.</summary>
     public string? AuditName => Principal?.AuditName ?? _claimedUser;
 
     /// <summary>Null on a node without an audit log.</summary>
@@ -60,10 +63,15 @@ internal sealed class Caller : IDisposable
     /// <summary>Users and roles as far as this node has applied them.</summary>
     public AuthState Auth => _loggedAuth ?? _gate.Auth;
 
-    /// <summary>It can turn false once, when a node that started behind first hears from a leader.</summary>
+    /// <summary>
+    /// Whether this node knows the current users and roles. It can turn false once, when a node that started behind
+    /// first contacts a leader.
+    /// </summary>
     public bool IsAuthKnown => _gate.IsAuthKnown || _hasCaughtUp;
 
-    /// <summary>Null with authentication off, for members, and without valid credentials.</summary>
+    /// <summary>
+    /// The authenticated user; null with authentication off, for members, and without valid credentials.
+    /// </summary>
     public AuthUser? User => Auth is { IsEnabled: true } state ? Principal?.UserIn(state, _gate.Budget.Time) : null;
 
     /// <inheritdoc cref="RequestGate.AwaitsAuth"/>
@@ -105,7 +113,7 @@ internal sealed class Caller : IDisposable
         return rule is Access.Open ? default : RequireAsync(new Need(rule));
     }
 
-    /// <exception cref="CallerRefusedException">The caller lacks it.</exception>
+    /// <exception cref="CallerRefusedException">The caller does not meet the requirement.</exception>
     public ValueTask RequireAsync(in Need need)
     {
         return IsAuthKnown && Check(need) is Refusal.None ? default : RequireSlowlyAsync(need);
@@ -119,7 +127,10 @@ internal sealed class Caller : IDisposable
         }
     }
 
-    /// <summary>Catches up before it refuses: the token or permission may have been created a moment ago.</summary>
+    /// <summary>
+    /// Checks a requirement. Before denying, it catches up with the leader, because the token or permission may be very
+    /// new.
+    /// </summary>
     public async ValueTask<Refusal> CheckAsync(Need need)
     {
         if (!IsAuthKnown && !(need.Rule is Access.Status && await TryUseLoggedAuthAsync().ConfigureAwait(false)))
@@ -152,15 +163,20 @@ internal sealed class Caller : IDisposable
         (_hasCaughtUp, _loggedAuth) = (true, null);
     }
 
-    /// <summary>A node that has lost its data or restarted must not pass an old state off as the cluster's.</summary>
-    /// <param name="consistency">Only a local read does not wait for a leader anyway.</param>
+    /// <summary>
+    /// Waits until a node that has restarted or lost its data has caught up, so that it does not serve an outdated
+    /// state.
+    /// </summary>
+    /// <param name="consistency">Only local reads wait here; linearizable reads catch up anyway.</param>
     public Task CatchUpAfterStartAsync(Consistency consistency = Consistency.Local) =>
         consistency is not Consistency.Local ? Task.CompletedTask
         : _gate.IsBlank ? LearnRulesAsync()
         : _gate.IsOutdated ? WaitUntilCurrentAsync()
         : Task.CompletedTask;
 
-    /// <summary>Decides on the state that this node has. Any thread.</summary>
+    /// <summary>
+    /// Checks a requirement against this node's current state, without waiting. Callable from any thread.
+    /// </summary>
     public Refusal Check(in Need need)
     {
         if (Auth is not { IsEnabled: true } state)
@@ -194,7 +210,10 @@ internal sealed class Caller : IDisposable
         return isPermitted ? Refusal.None : Refusal.PermissionDenied;
     }
 
-    /// <summary>For log views and events. Members see all of them, and filter them for their own callers.</summary>
+    /// <summary>
+    /// Whether the caller may see a key range in log views and events. Members may see everything, and filter it for
+    /// their own clients.
+    /// </summary>
     public bool MayRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         Principal == Principal.Member
         || (IsAuthKnown && (Auth.IsEnabled
@@ -204,7 +223,9 @@ internal sealed class Caller : IDisposable
     /// <inheritdoc cref="AuthMonitor.Subscribe"/>
     public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);
 
-    /// <summary>Repeats the admission, because a wiped node admits anybody until it meets a leader.</summary>
+    /// <summary>
+    /// Checks the request's rule again, because a wiped node admits every caller until it has contacted a leader.
+    /// </summary>
     public ValueTask RecheckRuleAsync()
     {
         _loggedAuth = null;
@@ -212,8 +233,8 @@ internal sealed class Caller : IDisposable
     }
 
     /// <summary>
-    /// Membership changes bypass the state machine's check, and a node that lags or has just joined may not know that
-    /// authentication is on.
+    /// Catches up, and then checks for administrative access. Membership changes bypass the state machine's check, and
+    /// a lagging or new node may not know that authentication is on.
     /// </summary>
     public async Task ConfirmRuleAsync()
     {
@@ -225,7 +246,9 @@ internal sealed class Caller : IDisposable
         await RequireAsync(new Need(Rule is Access.Member ? Access.Member : Access.Root)).ConfigureAwait(false);
     }
 
-    /// <summary>Only waits, and also under a CORRUPT alarm, which root must log in to clear.</summary>
+    /// <summary>
+    /// Waits until this node has caught up. It works under a CORRUPT alarm too, because root must log in to clear that.
+    /// </summary>
     public async Task CatchUpAuthAsync()
     {
         try
@@ -238,8 +261,10 @@ internal sealed class Caller : IDisposable
         }
     }
 
-    /// <summary>Makes the named user the caller.</summary>
-    /// <param name="loggedAuth">Replaces the current rules, on a node that cannot learn them.</param>
+    /// <summary>Verifies a user's password, and makes that user the request's principal.</summary>
+    /// <param name="loggedAuth">
+    /// The users and roles to check against, on a node that cannot learn the current ones.
+    /// </param>
     /// <exception cref="CallerRefusedException">The password is wrong, or there were too many attempts.</exception>
     public async Task<Principal> AuthenticateAsync(string name, string password, AuthState? loggedAuth = null)
     {
@@ -266,14 +291,18 @@ internal sealed class Caller : IDisposable
         return found is null ? null : Principal = found;
     }
 
-    /// <summary>Needs no quorum. A failure is checked again if catching up brings a new password.</summary>
+    /// <summary>
+    /// Verifies a password without needing a quorum. After a mismatch it catches up, and retries if the password has
+    /// changed.
+    /// </summary>
     private async Task<Principal?> VerifyPasswordAsync(string name, string password)
     {
         while (true)
         {
             var state = Auth;
             var user = state.FindUser(name);
-            _claimedUser = user?.Name; // An unknown name may be a password typed into the wrong field.
+            // Audit only known names: an unknown one may be a password typed into the wrong field.
+            _claimedUser = user?.Name;
             try
             {
                 if (await _gate.Passwords.VerifyAsync(name, user?.PasswordHash, password, Address)
@@ -295,8 +324,11 @@ internal sealed class Caller : IDisposable
         }
     }
 
-    /// <summary>Waits briefly for the current rules, unless the log already has some and there is no leader.</summary>
-    /// <returns>False if there are no rules to go by.</returns>
+    /// <summary>
+    /// Falls back on the users and roles in this node's log. It first waits briefly for the current ones, unless there
+    /// is no leader and the log has authentication on.
+    /// </summary>
+    /// <returns>False if neither the current nor the logged state is available.</returns>
     private async Task<bool> TryUseLoggedAuthAsync()
     {
         if (_gate.Status.Leader is not null || _gate.LoggedAuth is not { IsEnabled: true })
@@ -323,7 +355,7 @@ internal sealed class Caller : IDisposable
         }
         catch (ClusterCorruptException)
         {
-            // Hashes and backups are served under that alarm.
+            // Hashes and backups are still served under the CORRUPT alarm.
         }
     }
 
@@ -339,7 +371,10 @@ internal sealed class Caller : IDisposable
         }
     }
 
-    /// <summary>A node that lags times out rather than refuse. Without a leader, it waits only briefly.</summary>
+    /// <summary>
+    /// Catches up, so that a lagging node times out rather than wrongly denying access. Without a leader, it waits only
+    /// briefly.
+    /// </summary>
     private Task CatchUpWithLeaderAsync() =>
         _gate.Status.Leader is null ? _gate.TryCatchUpAsync(_deadline) : CatchUpAuthAsync();
 }

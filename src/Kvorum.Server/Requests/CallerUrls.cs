@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>Chooses among a member's advertised client URLs by the URL at which the caller reached a node.</summary>
+/// <summary>
+/// Chooses which of a member's advertised URLs to give to a client, based on the URL that the client used.
+/// </summary>
 internal static class CallerUrls
 {
     /// <summary>The HTTP and HTTPS URLs among <paramref name="urls"/>.</summary>
@@ -15,9 +17,9 @@ internal static class CallerUrls
         first.Scheme == second.Scheme && first.Port == second.Port && HostOf(first) == HostOf(second);
 
     /// <summary>The URL of another member on the network that the caller uses.</summary>
-    /// <param name="used">Where the caller reached a node.</param>
-    /// <param name="own">What that node advertises.</param>
-    /// <param name="other">What the other member advertises.</param>
+    /// <param name="used">The URL at which the client reached a node.</param>
+    /// <param name="own">The URLs that the reached node advertises.</param>
+    /// <param name="other">The URLs that the other member advertises.</param>
     /// <returns>
     /// Null if the caller came through a proxy or a forwarded port, or the member has no URL of the same kind.
     /// </returns>

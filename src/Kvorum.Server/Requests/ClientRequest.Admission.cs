@@ -6,7 +6,10 @@ namespace Kvorum.Server;
 // Charges a request to its user, and applies the user's quotas.
 internal partial class ClientRequest
 {
-    /// <summary>How far ahead a watcher may take its turn, and so the debt of a client that gives up.</summary>
+    /// <summary>
+    /// How far ahead a watcher may reserve a slot of the rate limit. This also bounds what a client that gives up has
+    /// consumed.
+    /// </summary>
     private static readonly TimeSpan WatcherWaitMax = TimeSpan.FromSeconds(1);
 
     private bool _isCounted;
@@ -15,13 +18,16 @@ internal partial class ClientRequest
 
     private Tenant Tenant => Memory.Tenant;
 
-    /// <summary>Null for root, for anonymous callers, and while no user has a quota.</summary>
+    /// <summary>The user's quota; null for root, for anonymous callers, and while no user has one.</summary>
     private UserQuota? Quota => _gate.Quotas is { Users.Count: > 0 } quotas && Caller.User is { IsRoot: false } user
         ? quotas.LimitsOf(user.Name)
         : null;
 
-    /// <summary>Every front end calls this first. A stream is admitted later, when its caller is known.</summary>
-    /// <exception cref="OverloadedException">The memory budget does not admit it.</exception>
+    /// <summary>
+    /// Admits the request to the memory budget. Every front end calls this first. A stream is admitted later, once its
+    /// caller is known.
+    /// </summary>
+    /// <exception cref="OverloadedException">The memory budget is exhausted.</exception>
     public void Enter()
     {
         Caller.IdentifyAtOnce();
@@ -32,7 +38,9 @@ internal partial class ClientRequest
         }
     }
 
-    /// <summary>Every front end calls this before it reads the request body.</summary>
+    /// <summary>
+    /// Checks the access rule and the rate limit. Every front end calls this before it reads the request body.
+    /// </summary>
     /// <param name="action">The gRPC method or the route, for the audit log.</param>
     /// <exception cref="KvorumException">The rule, the memory budget or a quota does not admit the caller.</exception>
     public async ValueTask AuthorizeAsync(Access rule, string action)
@@ -51,7 +59,7 @@ internal partial class ClientRequest
         }
     }
 
-    /// <summary>Charges the request and its connection to the caller, once that has authenticated.</summary>
+    /// <summary>Charges the request and its connection to the authenticated user, if there is one.</summary>
     public void FollowCaller()
     {
         var tenant = Caller.Principal is not { } principal ? null
@@ -67,11 +75,9 @@ internal partial class ClientRequest
         }
     }
 
-    /// <summary>
-    /// Charges the creation of a watcher to the rate.
-    /// </summary>
-    /// <param name="wait">Until its turn, or until it may ask again.</param>
-    /// <returns>Null, or the quota that has no turn for it.</returns>
+    /// <summary>Counts the creation of a watcher against the user's rate limit.</summary>
+    /// <param name="wait">How long to wait before creating the watcher, or before trying again.</param>
+    /// <returns>Null if the watcher got a slot; otherwise the exceeded quota.</returns>
     public QuotaExcess? TakeWatcherTurn(out TimeSpan wait)
     {
         var excess = TakeRate(WatcherWaitMax, out wait);
@@ -105,8 +111,10 @@ internal partial class ClientRequest
         _watchers--;
     }
 
-    /// <summary>Every front end calls this for a request or watcher that it turns away.</summary>
-    /// <param name="failure">If it is for overload or a quota, the log and the metrics name its resource.</param>
+    /// <summary>Counts a rejected request or watcher. Every front end calls this.</summary>
+    /// <param name="failure">
+    /// The cause. For an overload or a quota, the exhausted resource is logged and counted.
+    /// </param>
     public void CountRefusal(Exception? failure)
     {
         FollowCaller();
@@ -128,7 +136,8 @@ internal partial class ClientRequest
     {
         if (!Memory.TryAdmit())
         {
-            // A watch stream is open to all, so a password is not verified before it matters.
+            // Opening a watch stream needs no login, so its password is verified only now that the user's share
+            // matters.
             if (Caller is { Principal: null, HasCredentials: true })
             {
                 await Caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false);
@@ -150,7 +159,7 @@ internal partial class ClientRequest
     {
         if (Tenant == _gate.Tenants.Anonymous || Caller.Rule is Access.Open)
         {
-            FollowCaller(); // A password, or a login.
+            FollowCaller(); // A password or a login may have identified the user since Enter.
         }
 
         if (!_isCounted)

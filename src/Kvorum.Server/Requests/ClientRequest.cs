@@ -7,18 +7,18 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A network request that the <see cref="RequestGate"/> has admitted, and all that a front end can ask of the node.
-/// Each operation applies the caller's identity, memory reservation, timeout and cancellation.
+/// A network request admitted by the <see cref="RequestGate"/>, through which front ends call the node. Each operation
+/// applies the caller's identity, memory reservation, timeout and cancellation.
 /// </summary>
 internal partial class ClientRequest : IRequestDeadline, IDisposable
 {
-    /// <summary>Tries of a read whose result grows while it waits for memory.</summary>
+    /// <summary>The maximum attempts of a read whose result keeps growing while it waits for memory.</summary>
     private const int TriesMax = 4;
 
     private readonly RequestGate _gate;
     private RequestTiming _timing;
 
-    /// <param name="timeout">The caller's own, for the whole request; it can only shorten the gate's.</param>
+    /// <param name="timeout">The client's timeout for the whole request. It can only shorten the server's.</param>
     public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
     {
         (_gate, Http) = (gate, http);
@@ -70,17 +70,18 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         _timing.End(Caller, Succeeded);
     }
 
-    /// <param name="copies">How many times their size the returned rows occupy until they are sent.</param>
+    /// <param name="copies">The memory to reserve for the returned rows, as a multiple of their size.</param>
     public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
     {
-        // A retry is owed its recorded result even if the permission is gone, and only the state machine knows that.
-        // A small put costs the log little, so it is checked only there too.
+        // Leave the key check to the state machine in two cases. A session's retry must get its recorded result even if
+        // the permission is gone, and a small put costs the log little.
         var need = new Need(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
         await Caller.RequireAsync(isScreened ? need : new Need(Access.User)).ConfigureAwait(false);
         if (command.Session is null || await Caller.CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
-            await ReserveResponseAsync(command, copies).ConfigureAwait(false); // Its size reveals what compares find.
+            // Reserve only for a permitted caller, because the response's size reveals the compares' outcome.
+            await ReserveResponseAsync(command, copies).ConfigureAwait(false);
         }
 
         var (identity, audit) = (Caller.Principal?.Identity, Caller.Audit);
@@ -107,7 +108,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         switch (result.Status)
         {
             case CommandStatus.UserEmpty when identity is null && Caller.Auth.IsEnabled:
-                return await ProposeAsync(command, copies).ConfigureAwait(false); // It was enabled in the meantime.
+                return await ProposeAsync(command, copies).ConfigureAwait(false); // Authentication was just enabled.
             case CommandStatus.UserEmpty: throw Caller.Refuse(Refusal.NoCredentials, need);
             case CommandStatus.PermissionDenied: throw Caller.Refuse(Refusal.PermissionDenied, need);
             case CommandStatus.AuthRevisionOld: throw Caller.Refuse(Refusal.CredentialsChanged, need);
@@ -129,7 +130,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             || (result.Status is CommandStatus.SpaceExceeded && _gate.Status.Alarms.Count == 0))
         {
             var resource = result.Status is CommandStatus.TooManyLeases ? LoadResource.Leases : LoadResource.State;
-            _gate.Shortages.CountRefusal(resource, Tenant.Name); // An alarm reports itself.
+            _gate.Shortages.CountRefusal(resource, Tenant.Name); // A NOSPACE alarm is reported separately.
         }
 
         Memory.MustRespond = IsApplied = true;
@@ -137,7 +138,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     }
 
     /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
-    /// <remarks>Not on an impaired node: it could take effect after the caller's retry on another member.</remarks>
+    /// <remarks>
+    /// Skipped on an impaired node, where it could take effect after the client's retry on another member.
+    /// </remarks>
     public async Task CleanUpAsync(Txn command)
     {
         if (_gate.Status.IsRefusing)
@@ -161,7 +164,10 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return result;
     }
 
-    /// <summary>Reserves row by row. A read that does not fit is measured, waits for that much, and reruns.</summary>
+    /// <summary>
+    /// Reads a range, reserving memory row by row. If the result does not fit, it is measured, and the read is repeated
+    /// once that much memory is free.
+    /// </summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     public async Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, int copies = 1)
     {
@@ -199,13 +205,14 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
-    /// <summary>A view for a range that the front end reads itself, step by step.</summary>
+    /// <summary>Authorizes a range and opens a view, for a front end that reads it incrementally.</summary>
     public async ValueTask<IEngineView> OpenViewAsync(RangeQuery query, Consistency consistency)
     {
         var need = Need.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
-        var probe = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue }; // It waits, but reads no row.
+        // This read only waits for consistency; it returns no rows.
+        var probe = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue };
         await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
         var view = Node.OpenView();
         try
@@ -220,7 +227,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
-    /// <summary>For further steps at a revision that <see cref="OpenViewAsync"/> has permitted.</summary>
+    /// <summary>Opens another view, to continue a read that <see cref="OpenViewAsync"/> has authorized.</summary>
     /// <exception cref="OverloadedException">A snapshot is being loaded.</exception>
     public IEngineView OpenView()
     {
@@ -229,7 +236,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return Node.OpenView();
     }
 
-    /// <summary>Reserves the memory for sending what such a view holds.</summary>
+    /// <summary>Reserves memory for a response that the front end builds from a view.</summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     public ValueTask ReserveResultAsync(long bytes)
     {
@@ -237,7 +244,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return Memory.Response.GrowAsync(bytes, MemoryCosts.WaiterBytes, Cancel);
     }
 
-    /// <summary>One of many reads of a request, whose query bounds its rows: it reserves nothing.</summary>
+    /// <summary>Performs one step of a larger read. It reserves no memory, so the query must limit its rows.</summary>
     public Task<RangeResult> ReadStepAsync(RangeQuery query, Consistency consistency) =>
         ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();
 
@@ -252,10 +259,13 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
-    /// <summary>Waits briefly, so that a response shows its own membership change.</summary>
+    /// <summary>Catches up briefly, so that a response can include the membership change that it reports.</summary>
     public Task TryCatchUpAsync() => _gate.TryCatchUpAsync(this);
 
-    /// <summary>The front end checks the range before it watches, and again after each batch that it takes.</summary>
+    /// <summary>
+    /// Creates a watcher without a permission check. The front end must check before this call, and after each batch of
+    /// events.
+    /// </summary>
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Node.Watch(options, onReady);
 
     public KeyValue? ReadBefore(ReadOnlyMemory<byte> key, long revision) => Node.ReadBefore(key, revision);
@@ -289,7 +299,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return ids;
     }
 
-    /// <summary>Who was granted each lease, as far as this node has applied the log; null where unknown.</summary>
+    /// <summary>Returns the owner of each lease in this node's applied state; null where it is unknown.</summary>
     public async Task<string?[]> LeaseOwnersAsync(long[] ids)
     {
         var owners = _gate.LocalNode is not { } node ? [] : await node
@@ -320,7 +330,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {
-            // Catching up now would not help: a restore of the older capture could be open.
+            // Fail rather than catch up: the capture would still be old, and might restore with authentication off.
             var refusal = Caller.IsAuthKnown ? Caller.Check(new Need(Access.Root)) : throw new AuthUnknownException();
             return refusal is Refusal.None ? capture : throw Caller.Refuse(refusal);
         }
@@ -393,8 +403,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     }
 
     /// <summary>
-    /// Reserves what a command would return on this node's current state. It comes before the proposal, because a
-    /// write can be refused only then.
+    /// Reserves memory for a command's response, estimated from this node's current state. This precedes the proposal,
+    /// because a write cannot be rejected afterwards.
     /// </summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     private ValueTask ReserveResponseAsync(Command command, int copies)
@@ -403,11 +413,11 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var waitingBytes = bytes + MemoryCosts.WaiterBytes;
         if (CommandCost.NeedsView(command))
         {
-            // The node itself refuses a result beyond this, and says how to ask for less.
+            // Cap the estimate: the node itself rejects a larger result, and advises how to ask for less.
             bytes += copies * Math.Min(ResponseBytesOf(command), Memory.Budget.ReservationBytesMax / 2);
         }
 
-        // A retry may be owed a recorded result, which only the node knows: it must not be refused for good here.
+        // Never reject a session's command as too large here: it may be a retry whose result the node has recorded.
         bytes = command.Session is null ? bytes : Math.Min(bytes, Memory.Budget.ReservationBytesMax);
         return bytes <= MemoryCosts.IncludedBytes ? default : Memory.Response.GrowAsync(bytes, waitingBytes, Cancel);
     }

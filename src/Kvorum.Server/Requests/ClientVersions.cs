@@ -5,7 +5,9 @@ internal sealed class ClientVersions
 {
     public const string Header = "client-api-version";
 
-    /// <summary>Callers choose the text, so any other counts as unknown.</summary>
+    /// <summary>
+    /// The versions that are counted. Clients control the header, so any other value counts as unknown.
+    /// </summary>
     private static readonly string[] Names = ["unknown", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9"];
 
     private readonly long[] _unary = new long[Names.Length];
@@ -14,7 +16,7 @@ internal sealed class ClientVersions
     public void Count(bool isStream, string? version) =>
         Interlocked.Increment(ref (isStream ? _streams : _unary)[Math.Max(0, Array.IndexOf(Names, version))]);
 
-    /// <summary>The unknown version, and each that has called.</summary>
+    /// <summary>Returns the call counts of "unknown" and of each version that has been seen.</summary>
     public IEnumerable<(string Version, long Calls)> Of(bool isStream) => Names
         .Select((name, i) => (Version: name, Calls: Volatile.Read(ref (isStream ? _streams : _unary)[i])))
         .Where((row, i) => i == 0 || row.Calls > 0);

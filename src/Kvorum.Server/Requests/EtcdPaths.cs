@@ -28,14 +28,16 @@ internal static class EtcdPaths
     }
 
     /// <summary>
-    /// Whether it may want to become a WebSocket: by an upgrade in HTTP/1.1, by CONNECT in HTTP/2 (RFC 8441).
+    /// Whether a gateway request may be a WebSocket handshake: Upgrade in HTTP/1.1, or CONNECT in HTTP/2 (RFC 8441).
     /// </summary>
     public static bool IsUpgrade(HttpRequest request) =>
         ((HttpMethods.IsGet(request.Method) && request.Headers.ContainsKey("Upgrade"))
             || HttpMethods.IsConnect(request.Method))
         && IsGateway(request.Path.Value);
 
-    /// <summary>A service with its package, and a method; a key of the short form may look the same.</summary>
+    /// <summary>
+    /// Whether a path starts with a known gRPC package. A key of the short-form API can look the same.
+    /// </summary>
     public static bool IsGrpc(ReadOnlySpan<char> path) =>
         path.StartsWith("/etcdserverpb.", StringComparison.Ordinal)
         || path.StartsWith("/v3lockpb.", StringComparison.Ordinal)

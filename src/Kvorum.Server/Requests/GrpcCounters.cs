@@ -66,7 +66,7 @@ internal sealed class MethodCounters(string service, string name, string kind)
 
     public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
 
-    /// <param name="call">Null if it was not admitted.</param>
+    /// <param name="call">Null if the call was not admitted.</param>
     public void CountHandled(GrpcStatusCode code, ClientRequest? call)
     {
         var microseconds = (call?.Duration.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond;

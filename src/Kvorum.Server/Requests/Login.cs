@@ -58,7 +58,9 @@ internal sealed class Login(RequestGate gate, Caller caller, IRequestDeadline de
 
     public Task<string> HashPasswordAsync(string password) => gate.Passwords.HashAsync(password, caller.Address);
 
-    /// <summary>Authentication is on, and no election ends within the short time that etcdctl waits.</summary>
+    /// <summary>
+    /// Whether authentication is on and there is still no leader after a wait short enough for etcdctl.
+    /// </summary>
     private async Task<bool> HasLostQuorumAsync()
     {
         if (gate.Status.Leader is not null || gate.LoggedAuth is not { IsEnabled: true })
@@ -70,7 +72,10 @@ internal sealed class Login(RequestGate gate, Caller caller, IRequestDeadline de
         return gate.Status.Leader is null;
     }
 
-    /// <summary>etcd's clients log in before any call, also one that needs no quorum, such as a backup.</summary>
+    /// <summary>
+    /// Issues a local token while there is no quorum. etcd's clients log in before every call, even one that needs no
+    /// quorum, such as a backup.
+    /// </summary>
     private async Task<string> LogInLocallyAsync(string name, string password)
     {
         var state = gate.LoggedAuth;

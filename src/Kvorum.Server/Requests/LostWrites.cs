@@ -4,13 +4,15 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Notices that a follower's large writes get no response from a leader that stays, as when a link drops full-sized
-/// packets. Each takes seconds to fail, so they are too rare for a rate of failures. Thread-safe.
+/// Detects that a follower's large writes get no response although the leader is stable, as when a link drops
+/// full-sized packets. Each takes seconds to fail, so they are too rare to show in a failure rate. Thread-safe.
 /// </summary>
-/// <param name="waitMin">A write that ends sooner shows an impatient caller or an election.</param>
+/// <param name="waitMin">
+/// Writes that fail sooner are ignored, because they indicate a short client timeout or an election.
+/// </param>
 internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, TimeProvider time)
 {
-    /// <summary>A smaller write fits into a packet of any link.</summary>
+    /// <summary>The smallest write to track. Smaller ones fit in one packet on any link.</summary>
     public const int BytesMin = 1_024;
 
     public static readonly TimeSpan RememberedFor = TimeSpan.FromMinutes(2);
@@ -53,7 +55,7 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
         catch (Exception e) when (
             e is OutcomeUnknownException or OperationCanceledException && time.GetElapsedTime(startedAt) >= waitMin)
         {
-            // Entries that wait in this node's log show a stall, not a loss on the way to the leader.
+            // Unapplied entries in this node's log indicate a stall, rather than a loss on the way to the leader.
             if (status() is var now && (now.AppliedIndex >= now.LastLogIndex || now.AppliedIndex > start.LastLogIndex))
             {
                 Add(start.Term, bytes, startedAt);
@@ -63,7 +65,7 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
         }
     }
 
-    /// <summary>Writes that were in flight together count once, because a single outage fails them all.</summary>
+    /// <summary>Records a lost write. Concurrent writes count once, because a single outage fails them all.</summary>
     private void Add(ulong term, int bytes, long startedAt)
     {
         lock (_lock)

@@ -11,7 +11,9 @@ internal sealed class MemberDirectory(
     RequestGate gate, ServerOptions options, IReadOnlyList<ServerMember> initial,
     Func<ulong, IReadOnlyList<string>> clientUrlsOf)
 {
-    /// <summary>Ends the host of <see cref="MemberUrlOf"/>. Names under "invalid" never resolve (RFC 6761).</summary>
+    /// <summary>
+    /// The host suffix used by <see cref="MemberUrlOf"/>. Names under "invalid" never resolve (RFC 6761).
+    /// </summary>
     public const string MemberDomain = ".member.invalid";
 
     private readonly ServerOptions _options = options;
@@ -27,11 +29,11 @@ internal sealed class MemberDirectory(
     public static ulong DrawNodeId() =>
         Math.Max(1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
-    /// <summary>A member's name; its id in hexadecimal when nobody has told.</summary>
+    /// <summary>Returns a member's name, or its id in hexadecimal if the name is unknown.</summary>
     public string NameOf(ulong node) =>
         ToldOf(node) is { Name.Length: > 0 } told ? told.Name : StartedWith(node)?.Name ?? node.ToString("x16", null);
 
-    /// <summary>Where peers reach a member; null when nobody has told.</summary>
+    /// <summary>Returns a member's peer URL; null if it is unknown.</summary>
     public Uri? PeerUrlOf(ulong node) =>
         ToldOf(node) is { } told && Uri.TryCreate(told.PeerUrl, UriKind.Absolute, out var url)
             ? url
@@ -44,7 +46,9 @@ internal sealed class MemberDirectory(
     public string? ClientUrlOf(ulong node, HttpRequest request) =>
         (ClientUrlsOf(node).Count > 1 ? ReachableUrlOf(node, request) : null) ?? ClientUrlOf(node);
 
-    /// <summary>The member's client URL on the network that a request came from; null if none is known to be.</summary>
+    /// <summary>
+    /// Returns the member's client URL on the network that a request came from; null if none is known.
+    /// </summary>
     public string? ReachableUrlOf(ulong node, HttpRequest request)
     {
         if (!Uri.TryCreate($"{request.Scheme}://{request.Headers.Host}", UriKind.Absolute, out var used))
@@ -52,7 +56,7 @@ internal sealed class MemberDirectory(
             return null;
         }
 
-        // Inside a container, the loopback URLs that the other containers publish on the host lead nowhere.
+        // A client inside this container cannot reach the loopback URLs that other containers publish on the host.
         if (used.IsLoopback && request.HttpContext.Connection.LocalIpAddress is { } local && IPAddress.IsLoopback(local)
             && !IsOnLoopback(node))
         {
@@ -67,8 +71,8 @@ internal sealed class MemberDirectory(
     }
 
     /// <summary>
-    /// Where this node reaches the client port of another one. A loopback URL leads there only if the peer URL is on
-    /// loopback too. Nodes in containers advertise a URL of each kind.
+    /// Returns the URL at which this node reaches another node's client port. Nodes in containers advertise both a
+    /// loopback and a routable URL; the loopback one works only if the peer URL is on loopback too.
     /// </summary>
     public string? ClientUrlBetweenNodes(ulong node)
     {
@@ -79,13 +83,13 @@ internal sealed class MemberDirectory(
     }
 
     /// <summary>
-    /// What a member client takes for a member's peer port. A lab closes the peer port of a node that it
-    /// stops, and so prefers the client URL.
+    /// Returns the base URL for HTTP requests to a member: a placeholder host that the member client routes to its peer
+    /// port. In a lab the client URL is preferred, because a stopped node's peer port is closed.
     /// </summary>
     public string MemberUrlOf(ulong node) =>
         (_options.Lab is null ? null : ClientUrlBetweenNodes(node)) ?? $"http://{node:x16}{MemberDomain}";
 
-    /// <summary>All that is known of a member's name and addresses, from wherever.</summary>
+    /// <summary>Returns a member's name and addresses, combined from all sources.</summary>
     public MemberAddress AddressOf(in MemberStatus member)
     {
         var node = member.Node;
@@ -98,7 +102,7 @@ internal sealed class MemberDirectory(
             : clientUrlsOf(node));
     }
 
-    /// <summary>Also knows the member that a change adds.</summary>
+    /// <summary>Returns a member's name, which may be that of the member being added.</summary>
     public string NameOf(ulong node, MemberAddress? added) =>
         added is not null && added.Node == node ? added.Name : NameOf(node);
 
@@ -115,14 +119,14 @@ internal sealed class MemberDirectory(
 
     private static bool IsHttp(string url) => url.StartsWith("http", StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>From the membership, or else from the last handshake since this process started.</summary>
+    /// <summary>Returns a member's client URLs from the membership, or else from its last handshake.</summary>
     private IReadOnlyList<string> ClientUrlsOf(ulong node) => node == Self.Node ? OwnClientUrls()
         : ToldOf(node) is { ClientUrls.Count: > 0 } told ? told.ClientUrls
         : clientUrlsOf(node);
 
     private string[] OwnClientUrls() => [.. _options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))];
 
-    /// <summary>What the membership says of a member; null when it says nothing.</summary>
+    /// <summary>Returns a member's address from the replicated membership; null if there is none.</summary>
     private MemberAddress? ToldOf(ulong node)
     {
         foreach (var member in Status.Members)

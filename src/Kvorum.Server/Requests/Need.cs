@@ -2,7 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>What an operation needs: a rule, and the permission to read a range or to run a command.</summary>
+/// <summary>
+/// The access that an operation requires: a rule, and optionally permission to read a range or run a command.
+/// </summary>
 internal readonly record struct Need(Access Rule, Command? Command = null)
 {
     public (ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)? Range { get; private init; }

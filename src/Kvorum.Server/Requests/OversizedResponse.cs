@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>What every interface says of a request whose response or effect is too large.</summary>
+/// <summary>Error texts, shared by all APIs, for a request whose response or effect is too large.</summary>
 internal static class OversizedResponse
 {
     public const string Refused =

@@ -2,8 +2,8 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>What one request contributes to the audit log.</summary>
-/// <remarks>Room is reserved before a change, because it can be refused only then.</remarks>
+/// <summary>Writes the audit events of one request.</summary>
+/// <remarks>Buffer space is reserved before a change, because the change cannot be rejected afterwards.</remarks>
 internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller caller)
 {
     private bool _isAudited;
@@ -16,7 +16,9 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller calle
     /// <exception cref="Kvorum.Node.OverloadedException">The command could not be recorded.</exception>
     public long Reserve(Command command) => Covers(command) ? Reserve(new Need(Access.User, command)) : 0;
 
-    /// <summary>For a change that is not a command. <see cref="End"/> records it.</summary>
+    /// <summary>
+    /// Reserves space for an administrative change that is not a command. <see cref="End"/> records it.
+    /// </summary>
     /// <exception cref="Kvorum.Node.OverloadedException">The change could not be recorded.</exception>
     public void ReserveAdministration() => _administrationBytes += Reserve(default(Need));
 
@@ -28,7 +30,9 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller calle
         return log.RecordAsync(EventOf(result, need), reservedBytes);
     }
 
-    /// <summary>Without a reservation, so that it is never refused: the caller cannot retry it.</summary>
+    /// <summary>
+    /// Records a clean-up command without a reservation. It must not be rejected, because the client cannot retry it.
+    /// </summary>
     public void RecordCleanUp(Command command)
     {
         if (Covers(command))

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Counts answers by class of route and status: two dimensions of fixed size, so no client can make it grow.
+/// Counts responses by route class and status. Both dimensions are fixed, so clients cannot make it grow.
 /// </summary>
 internal sealed class RequestCounters
 {
@@ -19,7 +19,7 @@ internal sealed class RequestCounters
 
     private static readonly string[] Names = ["kv", "keys", "admin", "health", "metrics", "short", "etcd"];
 
-    /// <summary>Of <c>/health</c> alone, which etcd counts separately.</summary>
+    /// <summary>The successful requests to <c>/health</c>, which etcd counts separately.</summary>
     public long HealthPasses => Volatile.Read(ref _healthPasses);
 
     public long HealthFailures => Volatile.Read(ref _healthFailures);

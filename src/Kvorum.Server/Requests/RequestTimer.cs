@@ -8,7 +8,10 @@ namespace Kvorum.Server;
 /// </summary>
 internal sealed class RequestTimer(Recording recording)
 {
-    /// <summary>More than the node times: a write learns only afterwards whether its entry is sampled.</summary>
+    /// <summary>
+    /// The maximum writes timed per second. It exceeds the node's sampling rate, because whether an entry is sampled is
+    /// known only afterwards.
+    /// </summary>
     private const int PerSecondMax = 200;
 
     private static readonly TimeProvider Time = TimeProvider.System;
@@ -25,7 +28,7 @@ internal sealed class RequestTimer(Recording recording)
         var second = arrivedAt / Time.TimestampFrequency;
         if (second > _second)
         {
-            (_second, _started) = (second, 0); // A race admits a few more.
+            (_second, _started) = (second, 0); // A race here only lets a few more writes be timed.
         }
 
         return _started < PerSecondMax && Interlocked.Increment(ref _started) <= PerSecondMax
@@ -33,7 +36,7 @@ internal sealed class RequestTimer(Recording recording)
             : null;
     }
 
-    /// <summary>The response has been written.</summary>
+    /// <summary>Records a sampled write's timing, once its response has been written.</summary>
     public void End(long arrivedAt, ProposalTimeline timeline)
     {
         var (now, stride) = (Time.GetTimestamp(), recording.TimingStride);

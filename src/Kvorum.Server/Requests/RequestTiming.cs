@@ -10,7 +10,7 @@ internal struct RequestTiming
     private readonly long _startedAt;
     private readonly bool _isTimed;
 
-    /// <summary>For the <see cref="RequestTimer"/>; 0 if the request is not timed.</summary>
+    /// <summary>The arrival timestamp for the <see cref="RequestTimer"/>; 0 if the request is not timed.</summary>
     private long _arrivedAt;
 
     private ProposalTimeline? _timeline;
@@ -28,18 +28,23 @@ internal struct RequestTiming
         _arrivedAt = isTimed ? gate.Timer.Arrive() : 0;
     }
 
-    /// <summary>From admission to the first time that this is read, which is when the request has ended.</summary>
+    /// <summary>
+    /// The request's duration. The first read freezes it, so read it only after the request has ended.
+    /// </summary>
     public TimeSpan Duration => _duration ??= Elapsed;
 
     public readonly TimeSpan Remaining => RemainingAfter(Elapsed);
 
-    /// <summary>Only a deadline needs the precise clock; the coarse one, good to a few ms, costs far less.</summary>
+    /// <summary>
+    /// The time since admission. Without a deadline it uses the much cheaper coarse clock, which is accurate to a few
+    /// ms.
+    /// </summary>
     private readonly TimeSpan Elapsed => _timeout is null
         ? TimeSpan.FromMilliseconds(Environment.TickCount64 - _startedAt)
         : _gate.Budget.Time.GetElapsedTime(_startedAt);
 
-    /// <summary>Notes that a read or write reaches the node.</summary>
-    /// <returns>The time that it has left.</returns>
+    /// <summary>Records that a read or write is being passed to the node.</summary>
+    /// <returns>The remaining time until the deadline.</returns>
     public TimeSpan EnterNode(ReadOnlyMemory<byte> key)
     {
         var elapsed = Elapsed;
@@ -51,10 +56,15 @@ internal struct RequestTiming
         return RemainingAfter(elapsed);
     }
 
-    /// <summary>Only a large response can wait for its reader, so a small one costs no clock read.</summary>
+    /// <summary>
+    /// Records that the node has returned. The clock is read only for a large response, because only that can wait for
+    /// the client.
+    /// </summary>
     public void LeaveNode(bool isResponseLarge) => _leftAfter = isResponseLarge ? Elapsed : null;
 
-    /// <summary>A request with several writes belongs to no single entry.</summary>
+    /// <summary>
+    /// Starts timing a write. A second write cancels the timing, because the request then has no single log entry.
+    /// </summary>
     public ProposalTimeline? StartTimeline()
     {
         _timeline = _arrivedAt != 0 && _timeline is null ? _gate.Timer.Start(_arrivedAt) : null;

@@ -19,7 +19,10 @@ internal sealed record ServerContext(
 
     public MemoryBudget Budget => Gate.Budget;
 
-    /// <summary>An explicit budget has a fixed size, and so has one in an application's heap.</summary>
+    /// <summary>
+    /// Runs the memory budget's maintenance. The budget keeps a fixed size if it was set explicitly or the node is
+    /// embedded.
+    /// </summary>
     public Task RunBudgetAsync(CancellationToken stop)
     {
         var isFixed = Options.IsEmbedded || Options.BudgetBytes != ServerLimits.BudgetBytesDefault;

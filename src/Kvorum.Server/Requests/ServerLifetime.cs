@@ -24,7 +24,9 @@ internal sealed class ServerLifetime : IDisposable
     /// <summary>Fires once the server stops. It stays valid after disposal.</summary>
     public CancellationToken Draining { get; }
 
-    /// <summary>Also fires when a lab stops the node: for streams that follow what the node applies.</summary>
+    /// <summary>
+    /// Fires when the server stops or the lab stops the node. Used by streams that follow the node's changes.
+    /// </summary>
     public CancellationToken NodeStreamsEnd { get; private set; }
 
     public void BeginDraining() => _draining.Cancel();

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Running totals of the node; the difference between two shows what it did meanwhile.</summary>
+/// <summary>
+/// The node's cumulative counters. The difference between two samples shows its work during a request.
+/// </summary>
 internal readonly record struct NodeWork(long SyncMicroseconds, long ApplyMicroseconds, long LeaderChanges);
 
 /// <param name="Before">Receiving, authorizing and waiting for memory.</param>
@@ -18,7 +20,9 @@ internal sealed record SlowRequest(
 /// <summary>Logs one line for each slow read or write, up to a limit per second. Thread-safe.</summary>
 internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout, ILogger logger, TimeProvider time)
 {
-    /// <summary>One stalled sync delays every request in flight, and their lines would all say the same.</summary>
+    /// <summary>
+    /// The rate limit for log lines. One stalled sync delays every request in flight, and their lines would be alike.
+    /// </summary>
     public const int LinesPerSecondMax = 5;
 
     private const int KeyBytesMax = 128;
@@ -28,7 +32,10 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
     private int _lines;
     private long _omitted;
 
-    /// <summary>etcd's 300 ms. It grows with the election timeout, which is raised for long round trips.</summary>
+    /// <summary>
+    /// The duration from which a request is slow: etcd's 300 ms, scaled up with election timeouts above 1 s, which
+    /// indicate long round trips.
+    /// </summary>
     public TimeSpan Threshold { get; } = TimeSpan.FromMilliseconds(300) * Math.Max(1, electionTimeout.TotalSeconds);
 
     public NodeWork Work => new(

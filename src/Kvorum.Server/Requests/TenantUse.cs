@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>What a user holds in the cluster, and its load on this node.</summary>
+/// <summary>A user's leases and sessions in the cluster, and its load on this node.</summary>
 internal sealed record TenantUse(string User, long LeaseCount = 0, long SessionCount = 0, UserLoad? Load = null)
 {
     public static Dictionary<string, TenantUse> ByUser(RequestGate gate)
@@ -23,7 +23,7 @@ internal sealed record TenantUse(string User, long LeaseCount = 0, long SessionC
 
     public static long Of(PrefixUse use, string limit) => limit == QuotaLimits.Bytes ? use.Bytes : use.Keys;
 
-    /// <returns>Null for work, which is limited per request.</returns>
+    /// <returns>The current usage; null for the work limit, which applies per request.</returns>
     public double? Of(string limit) => limit switch
     {
         QuotaLimits.Leases => LeaseCount,

@@ -5,17 +5,21 @@ using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server;
 
-/// <summary>Judges the other end's certificate in one handshake, and says why when it is refused.</summary>
+/// <summary>Validates the remote certificate of one TLS handshake, and records the reason for a rejection.</summary>
 /// <remarks>
-/// Checked are: who vouches for it, its time, its purpose, on the dialling end the name or address that was dialled,
-/// the allowed names, and the revocation list. Nothing of this asks the network.
+/// It checks the issuer, validity period, key usage, allowed names and revocation list, and for outgoing connections
+/// the host name. No check uses the network.
 /// </remarks>
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
-    /// <summary>What the handshake's chain is built against, or an earlier state.</summary>
+    /// <summary>
+    /// The credentials when this check was created, which are no newer than those used by the handshake.
+    /// </summary>
     private readonly TlsCredentials _before = own.Now;
 
-    /// <summary>The accepted certificate, then its issuers. Encoded, because the handshake disposes its own.</summary>
+    /// <summary>
+    /// The accepted certificate and its issuers, as raw bytes because the handshake disposes its objects.
+    /// </summary>
     private byte[][] _path = [];
 
     public bool HasAccepted => _path.Length > 0;
@@ -23,15 +27,18 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     /// <summary>Why the certificate was refused; null when it was not.</summary>
     public string? Reason { get; private set; }
 
-    /// <summary>The other end is a client URL, whose certificate need not have a name that is allowed here.</summary>
+    /// <summary>
+    /// Whether the remote end is a member's client port, whose certificate need not match the names allowed for
+    /// clients.
+    /// </summary>
     public bool IsOfClientUrl { get; init; }
 
-    /// <summary>What the handshake calls with the result of the framework's own checks.</summary>
+    /// <summary>The certificate validation callback, which receives the result of the framework's own checks.</summary>
     public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         if (!isOfClient && own.Files is { IsSelfSigned: true, TrustedCaPath: null })
         {
-            return true; // Nobody vouches for generated certificates: they give encryption only.
+            return true; // Generated certificates have no CA to check; they provide only encryption.
         }
 
         var trusted = own.Files.TrustedCaPath is null ? "this system" : $"--{own.Flags.TrustedCa}";
@@ -48,7 +55,9 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
         return Reason is null;
     }
 
-    /// <summary>Judges the accepted certificate by the current revocation lists and trust file.</summary>
+    /// <summary>
+    /// Rechecks the accepted certificate against the current CA file and revocation lists; null if it is still trusted.
+    /// </summary>
     public string? WhyNoLongerTrusted()
     {
         var now = own.Now;
@@ -69,7 +78,9 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
         }
     }
 
-    /// <summary>A CA's certificate may have been renewed with the same key, so the chain is built again.</summary>
+    /// <summary>
+    /// Rebuilds the chain after its root has left the CA file, because the CA may have been renewed with the same key.
+    /// </summary>
     private string? WhyNoAnchor(X509Certificate2[] path, TlsCredentials now)
     {
         using var chain = new X509Chain { ChainPolicy = CertificateTrust.PolicyOf(now.Roots) };
@@ -85,7 +96,10 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
         }
     }
 
-    /// <summary>A root cannot revoke itself; it is distrusted by removing it from the trust file.</summary>
+    /// <summary>
+    /// Checks a chain against the revocation lists. Roots are skipped: they are distrusted by removing them from the CA
+    /// file.
+    /// </summary>
     private string? WhyRevoked(X509Certificate2[] path) => own.Now.Revoked is { Count: > 0 } revoked
         && path.Where((one, i) => i == 0 || one.Subject != one.Issuer)
             .FirstOrDefault(one => revoked.Contains(IssuerAndSerial.Of(one))) is { } found
@@ -107,14 +121,16 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
             : $"{subject}, and is not valid for a host in --{own.Flags.AllowedHostname}";
     }
 
-    /// <summary>A comma before a space is part of one name, as in "Example, Inc.".</summary>
+    /// <summary>
+    /// Whether a name is in a comma-separated list. A value that contains ", " is one name, as in "Example, Inc.".
+    /// </summary>
     private static bool IsAmong(string? name, string allowed) => name is [_, ..]
         && (name == allowed
             || (!allowed.Contains(", ", StringComparison.Ordinal) && allowed.Split(',').Contains(name)));
 
     /// <summary>
-    /// The common name; null when there is none, or more than one. What the framework calls a simple name may be
-    /// another part of the subject, or an address.
+    /// Returns the subject's common name; null unless there is exactly one. The framework's "simple name" is
+    /// unsuitable, because it may fall back on other fields.
     /// </summary>
     private static string? CommonNameOf(X509Certificate2 certificate)
     {

@@ -5,14 +5,14 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>The credentials of one port as its files have them now.</summary>
+/// <summary>The TLS credentials of one port, reloaded when their files change.</summary>
 /// <remarks>
-/// The files are read once a second and compared by their content: certificates are often links that move as a whole,
-/// whose own dates stay. New connections use the newest. Open ones end if the other end is no longer trusted.
+/// The files are read once a second and compared by content, because they are often symbolic links whose timestamps do
+/// not change. New connections use the latest credentials. Open ones are closed if the remote end is no longer trusted.
 /// </remarks>
 internal sealed class LiveCredentials : IDisposable
 {
-    /// <summary>No certificate, and whom the system trusts may vouch.</summary>
+    /// <summary>Credentials without a certificate, which trust the system's CAs.</summary>
     public static readonly LiveCredentials None = new(new TlsFiles(), TlsFlags.Peers, new TlsCredentials(null, null));
 
     private readonly ILogger? _logger;
@@ -26,7 +26,7 @@ internal sealed class LiveCredentials : IDisposable
     private bool _isProblemTold;
     private bool _isDisposed;
 
-    /// <summary>Credentials that stay as they are.</summary>
+    /// <summary>Creates fixed credentials that are never reloaded.</summary>
     public LiveCredentials(TlsFiles files, TlsFlags flags, TlsCredentials now)
     {
         Files = files;
@@ -54,15 +54,15 @@ internal sealed class LiveCredentials : IDisposable
 
     public TlsFlags Flags { get; }
 
-    /// <summary>Null: the system's.</summary>
+    /// <summary>The allowed cipher suites; null for the system's default.</summary>
     public CipherSuitesPolicy? CipherSuites { get; }
 
     public TlsCredentials Now => _now;
 
-    /// <summary>Whoever connects must show a certificate: with etcd, too, the file of who vouches says so.</summary>
+    /// <summary>Whether a client certificate is required. As in etcd, setting a CA file implies it.</summary>
     public bool DemandsCertificate => Files.DemandsCertificate || Files.TrustedCaPath is not null;
 
-    /// <summary>A reload that is still reading its files then logs nothing, since the logger may be disposed.</summary>
+    /// <summary>Stops reloading. A reload still in progress logs nothing, because the logger may be disposed.</summary>
     public void Dispose()
     {
         _timer?.Dispose();
@@ -73,7 +73,7 @@ internal sealed class LiveCredentials : IDisposable
     }
 
     /// <summary>Closes a connection if its certificate is revoked, or its CA leaves the trust file.</summary>
-    /// <param name="check">Has accepted the other end in a handshake.</param>
+    /// <param name="check">The check that accepted the remote certificate.</param>
     /// <param name="party">The other end, for the log.</param>
     /// <returns>Dispose it when the connection ends. Null if no certificate was verified.</returns>
     public IDisposable? Supervise(CertificateCheck check, string party, Action close)
@@ -89,7 +89,7 @@ internal sealed class LiveCredentials : IDisposable
         return connection;
     }
 
-    /// <summary>As in Go, the suites of TLS 1.3 are not configurable.</summary>
+    /// <summary>Builds the cipher suite policy. As in Go, the TLS 1.3 suites are always enabled.</summary>
     private static CipherSuitesPolicy? PolicyOf(IReadOnlyList<TlsCipherSuite> suites) => suites.Count == 0 ? null
         : OperatingSystem.IsWindows() ? throw new ArgumentException("--cipher-suites: not supported on Windows.")
         : new(suites.Union(
@@ -98,17 +98,21 @@ internal sealed class LiveCredentials : IDisposable
             TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256,
         ]));
 
-    /// <summary>Takes over each part that is new and valid, so that a bad key does not hold up a revocation.</summary>
+    /// <summary>
+    /// Reloads the files. Each changed, valid part is applied separately, so that a bad key does not block a
+    /// revocation.
+    /// </summary>
     private void Look(TimeProvider time)
     {
         if (!_lookLock.TryEnter())
         {
-            return; // The last look still waits for a slow disk.
+            return; // The previous reload is still waiting for the disk.
         }
 
         try
         {
-            var (texts, now, problems) = (_texts!, _now, new List<string>()); // The timer's constructor has read them.
+            // Not null: the constructor that starts the timer has read the files.
+            var (texts, now, problems) = (_texts!, _now, new List<string>());
             foreach (var read in PemTexts.Parts(Files, Flags))
             {
                 try
@@ -118,7 +122,7 @@ internal sealed class LiveCredentials : IDisposable
                         (now, texts) = (TlsCredentials.Parse(changed), changed);
                     }
                 }
-#pragma warning disable CA1031 // Whatever the files hold, the node goes on with what it has.
+#pragma warning disable CA1031 // Whatever the files contain, the node continues with its current credentials.
                 catch (Exception error)
 #pragma warning restore CA1031
                 {
@@ -153,8 +157,8 @@ internal sealed class LiveCredentials : IDisposable
     }
 
     /// <summary>
-    /// Certificate and key are two files, which do not fit between the change of one and the other. So only a problem
-    /// that lasts until the next look is logged.
+    /// Logs a problem once it has lasted for two reloads. A certificate and its key are separate files, which briefly
+    /// mismatch while they are replaced.
     /// </summary>
     private void Report(string? problem)
     {
@@ -195,7 +199,7 @@ internal sealed class LiveCredentials : IDisposable
     {
         try
         {
-            using var file = File.OpenHandle(path); // A link's own mode would say nothing.
+            using var file = File.OpenHandle(path); // Check the target's mode, not that of a symbolic link.
             return File.GetUnixFileMode(file).HasFlag(UnixFileMode.OtherRead);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
@@ -235,7 +239,7 @@ internal sealed class LiveCredentials : IDisposable
             }
             catch (ObjectDisposedException)
             {
-                // It has ended by itself.
+                // The connection has already ended.
             }
         }
     }

@@ -1,17 +1,17 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Lets a failure through to the log when its reason is new, and at most each 30 s otherwise. Whoever connects decides
-/// some of the words, so only so many reasons are news at a time.
+/// Suppresses repeated log messages: each reason is logged at most once in 30 s. Remote parties control part of the
+/// text, so the number of distinct reasons is limited too.
 /// </summary>
 internal sealed class RepeatedReason(TimeProvider time)
 {
-    /// <summary>The most reasons within 30 s; what comes beyond is not told.</summary>
+    /// <summary>The maximum distinct reasons in 30 s. Further ones are not logged.</summary>
     internal const int ReasonsMax = 16;
 
     private readonly Lock _lock = new();
 
-    /// <summary>When each was told.</summary>
+    /// <summary>When each reason was last logged.</summary>
     private readonly Dictionary<string, long> _told = new(StringComparer.Ordinal);
 
     public bool IsWorthLogging(string reason)
@@ -31,7 +31,7 @@ internal sealed class RepeatedReason(TimeProvider time)
         }
     }
 
-    /// <summary>It worked: the next failure is news again.</summary>
+    /// <summary>Resets after a success, so that the next failure is logged.</summary>
     public void Forget()
     {
         lock (_lock)

@@ -6,13 +6,15 @@ using System.Text;
 
 namespace Kvorum.Server;
 
-/// <summary>A serial number is unique only among the certificates of one issuer (RFC 5280 §4.1.2.2).</summary>
+/// <summary>Identifies a certificate. A serial number is unique only per issuer (RFC 5280 §4.1.2.2).</summary>
 internal readonly record struct IssuerAndSerial(string Issuer, BigInteger Serial)
 {
     public static IssuerAndSerial Of(X509Certificate2 certificate) =>
         new(KeyOf(certificate.IssuerName), new BigInteger(certificate.SerialNumberBytes.Span, isBigEndian: true));
 
-    /// <summary>Names match whatever their string types, case and spacing (RFC 5280 §7.1).</summary>
+    /// <summary>
+    /// Normalizes a name, so that string types, case and spacing do not affect comparisons (RFC 5280 §7.1).
+    /// </summary>
     public static string KeyOf(X500DistinguishedName name) =>
         string.Join(' ', name.Name.Split(' ', StringSplitOptions.RemoveEmptyEntries)).ToUpperInvariant();
 }

@@ -64,7 +64,7 @@ internal static class SelfSignedCertificate
             }
         }
 
-        // No common name, which would be taken for a user's.
+        // Omit the common name, which would be interpreted as a user name.
         var request = new CertificateRequest("O=Kvorum", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(

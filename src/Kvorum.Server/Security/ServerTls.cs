@@ -41,8 +41,8 @@ internal sealed class ServerTls : IDisposable
     public LiveCredentials Peers { get; }
 
     /// <summary>
-    /// For questions to other members' client URLs: a node that names nobody who vouches for clients trusts those who
-    /// vouch for peers.
+    /// The credentials for requests to other members' client URLs. If only the peer port has a CA, the peer credentials
+    /// are used.
     /// </summary>
     public LiveCredentials Questions =>
         Clients.Files is { TrustedCaPath: null, IsSelfSigned: false } && Peers.Files.TrustedCaPath is not null
@@ -52,7 +52,10 @@ internal sealed class ServerTls : IDisposable
     public bool SharesCa() => Clients.Now.Roots is { } clients && Peers.Now.Roots is { } peers
         && clients.Any(peers.Contains);
 
-    /// <summary>The settings that restrict certificates, by flag: 1, or the entries of a revocation list.</summary>
+    /// <summary>
+    /// Returns the active certificate restrictions, by flag. The value is 1, or the number of entries of a revocation
+    /// list.
+    /// </summary>
     public Dictionary<string, long> Checks() => ((LiveCredentials[])[Clients, Peers])
         .SelectMany(port => (IEnumerable<(string Flag, long Count)>)
         [

@@ -21,7 +21,7 @@ public static class TlsClient
         return OptionsFor(new LiveCredentials(files, flags, credentials));
     }
 
-    /// <summary>The same with the credentials of a node; they are taken as they are now.</summary>
+    /// <summary>Creates client TLS options from a node's current credentials.</summary>
     internal static SslClientAuthenticationOptions OptionsFor(LiveCredentials credentials)
     {
         return OptionsOf(credentials, (sender, certificate, chain, errors) =>
@@ -36,9 +36,11 @@ public static class TlsClient
         });
     }
 
-    /// <summary>Shakes hands as the URL says: https:// is TLS, http:// is clear text.</summary>
-    /// <param name="transport">Closed with what is returned, or when this fails.</param>
-    /// <exception cref="IOException">One of the two ends refused the other, or there is no TLS.</exception>
+    /// <summary>
+    /// Performs the TLS handshake if the URL's scheme requires it; otherwise returns the transport unchanged.
+    /// </summary>
+    /// <param name="transport">Closed with the returned stream, or on failure.</param>
+    /// <exception cref="IOException">Either side rejected the other, or the server does not use TLS.</exception>
     internal static async Task<Stream> SecureAsync(
         Stream transport, Uri url, LiveCredentials credentials, CancellationToken cancel)
     {

@@ -4,18 +4,17 @@ using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server;
 
-/// <summary>What the files of <see cref="TlsFiles"/> held when they were read.</summary>
-/// <param name="Own">The own certificate with its key and those between it and its root; null: there is none.</param>
-/// <param name="Roots">Who may vouch for the other end; null: whom the system trusts.</param>
+/// <summary>The parsed content of the <see cref="TlsFiles"/> at one point in time.</summary>
+/// <param name="Own">This side's certificate, with its key and intermediates; null if there is none.</param>
+/// <param name="Roots">The trusted CAs; null for the system's.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext? Own, X509Certificate2Collection? Roots)
 {
-    /// <summary>What to present when connecting, if not <see cref="Own"/>.</summary>
+    /// <summary>The certificate for outgoing connections; null to use <see cref="Own"/>.</summary>
     public SslStreamCertificateContext? Client { get; init; }
 
     public HashSet<IssuerAndSerial> Revoked { get; init; } = [];
 
-    /// <summary>Makes credentials of what was read.</summary>
-    /// <exception cref="ArgumentException">A file does not hold what it should; the message names it.</exception>
+    /// <exception cref="ArgumentException">A file's content is invalid; the message names the file.</exception>
     public static TlsCredentials Parse(PemTexts texts) => new(
         texts.Certificate is { } certificate ? KeyPair.Load(certificate, texts.Key ?? certificate) : null,
         texts.TrustedCa?.Certificates())
@@ -25,7 +24,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext? Own, X509Cert
     };
 }
 
-/// <summary>The texts of the files; null where none is named.</summary>
+/// <summary>The contents of the TLS files; null for those that are not configured.</summary>
 internal sealed record PemTexts(
     PemFile? Certificate, PemFile? Key, PemFile? TrustedCa, PemFile? ClientCertificate, PemFile? ClientKey,
     RevocationList? Revocations)
@@ -34,7 +33,7 @@ internal sealed record PemTexts(
     public static PemTexts Read(TlsFiles files, TlsFlags flags) => Parts(files, flags)
         .Aggregate(new PemTexts(null, null, null, null, null, null), (texts, read) => read(texts));
 
-    /// <summary>Each reads again the files that must change together.</summary>
+    /// <summary>Returns one reload function for each group of files that must change together.</summary>
     public static Func<PemTexts, PemTexts>[] Parts(TlsFiles files, TlsFlags flags) =>
     [
         texts => texts with

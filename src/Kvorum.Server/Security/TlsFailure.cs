@@ -1,9 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>From the exceptions of a failed handshake to words for people.</summary>
+/// <summary>Turns the exceptions of a failed TLS handshake into readable reasons.</summary>
 internal static class TlsFailure
 {
-    /// <summary>Parts of what the framework and the system's TLS library say, and what they mean.</summary>
+    /// <summary>Substrings of error messages from .NET and the system's TLS library, with their meanings.</summary>
     private static readonly (string Part, string Meaning)[] Known =
     [
         ("alert bad certificate", "it does not accept this node's certificate"),
@@ -16,7 +16,7 @@ internal static class TlsFailure
         ("EOF", "it closed the connection during the handshake"),
     ];
 
-    /// <summary>Never with a full stop at the end.</summary>
+    /// <summary>Returns the reason for a failed handshake, without a final period.</summary>
     public static string ReasonOf(Exception error)
     {
         var inner = error;

@@ -10,10 +10,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>How one port speaks TLS.</summary>
+/// <summary>The TLS parameters of one port.</summary>
 /// <param name="Who">Who connects, for the log: "client" or "peer".</param>
-/// <param name="Protocols">What may be spoken inside, the best first (ALPN); empty: that is not asked.</param>
-/// <param name="HandshakesMax">Unfinished handshakes; who comes when there are more is closed.</param>
+/// <param name="Protocols">The ALPN protocols, in order of preference; empty to skip ALPN.</param>
+/// <param name="HandshakesMax">The maximum number of unfinished handshakes. Further connections are closed.</param>
 /// <param name="Timeout">From accepting a connection to the end of its handshake.</param>
 internal sealed record TlsPort(
     string Who, IReadOnlyList<SslApplicationProtocol> Protocols, int HandshakesMax, TimeSpan Timeout)
@@ -29,10 +29,10 @@ internal sealed record TlsPort(
 }
 
 /// <summary>
-/// Stands before what serves a port: shakes hands, refuses whom the certificates do not allow and says so in the log,
-/// and hands on the clear text of the rest.
+/// Connection middleware that terminates TLS: performs the handshake, rejects and logs untrusted certificates, and
+/// passes the plaintext to the next handler.
 /// </summary>
-#pragma warning disable CA1001 // The field holds nothing outside the heap as long as no wait handle is asked for.
+#pragma warning disable CA1001 // The semaphore holds no handle unless one is requested.
 internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILogger logger, TimeProvider time)
 #pragma warning restore CA1001
 {
@@ -109,7 +109,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         }
         catch (Exception error) when (error is AuthenticationException or IOException or InvalidOperationException)
         {
-            // Who connects and leaves without a word only looked whether the port is open.
+            // A connection that sent nothing was only a port probe, so it is not logged.
             if (stream.HasHeard)
             {
                 Refuse(from, check.Reason ?? TlsFailure.ReasonOf(error));
@@ -138,7 +138,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
             CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
             RemoteCertificateValidationCallback = demands ? check.Judge : null,
             AllowRenegotiation = false,
-            AllowTlsResume = !demands, // Whoever comes again shows the certificate again: it may have expired.
+            AllowTlsResume = !demands, // Resuming would skip the check of a certificate that may have expired.
         };
     }
 
@@ -150,7 +150,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         }
     }
 
-    /// <summary>What is inside of TLS, for those who know connections only.</summary>
+    /// <summary>Exposes the decrypted stream as a pipe.</summary>
     private sealed class ClearText(SslStream tls) : IDuplexPipe
     {
         public PipeReader Input { get; } = PipeReader.Create(

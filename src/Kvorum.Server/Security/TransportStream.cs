@@ -3,11 +3,11 @@ using System.IO.Pipelines;
 
 namespace Kvorum.Server;
 
-/// <summary>The bytes of a connection as a stream, for TLS or a client in this process to work on.</summary>
+/// <summary>Adapts a connection's pipe to a stream, for TLS or an in-process client.</summary>
 /// <param name="turns">
-/// Who may compute. Until <see cref="EndHandshake"/> each reading waits for a turn before it hands over what came, and
-/// gives it back at the next one: so a turn is held while a handshake computes, never while it waits for the network.
-/// Null if there is no handshake.
+/// Limits how many handshakes use the CPU at once; null if there is no handshake. Until <see cref="EndHandshake"/>,
+/// each read acquires it before returning data, and the next read releases it, so it is not held while waiting for
+/// input.
 /// </param>
 internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : Stream
 {
@@ -18,7 +18,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
     /// <summary>If set, a read waits for a complete record.</summary>
     public TlsRecords? Records { get; init; }
 
-    /// <summary>Something was received: there is somebody to speak of.</summary>
+    /// <summary>Whether any data has been received.</summary>
     public bool HasHeard { get; private set; }
 
     public override bool CanRead => true;
@@ -35,7 +35,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
         set => throw new NotSupportedException();
     }
 
-    /// <summary>From now on nothing waits for turns. Called however the handshake ended.</summary>
+    /// <summary>Stops limiting reads. Called whether or not the handshake succeeded.</summary>
     public void EndHandshake()
     {
         _isShakingHands = false;
@@ -50,7 +50,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
             var read = await transport.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
             var received = read.Buffer;
             var ready = Records is null || read.IsCompleted ? received.Length : Records.CompleteBytesOf(received);
-            var count = (int)Math.Min(ready, buffer.Length); // An empty buffer asks only whether something came.
+            var count = (int)Math.Min(ready, buffer.Length); // A zero-byte read only waits for data.
             HasHeard |= !received.IsEmpty;
             received.Slice(0, count).CopyTo(buffer.Span);
             Records?.Take(count);
@@ -70,8 +70,8 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
 
             if (_isShakingHands && turns is not null)
             {
-                // What follows computes for a millisecond: never on the thread that brought the bytes, which serves
-                // other connections.
+                // The handshake computes for about a millisecond, so leave the I/O thread, which serves other
+                // connections.
                 await turns.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 _hasTurn = true;
             }
@@ -99,7 +99,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
 
     public override void Flush()
     {
-        // Every write is flushed by itself.
+        // Every write is already flushed.
     }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();

@@ -11,10 +11,12 @@ internal sealed class ArchiveKey(byte[] secret)
     private const int KeyBytes = 32;
     private const int FileBytesMax = 4_096;
 
-    /// <summary>Tells a wrong key from damage, without revealing the key. Never 0.</summary>
+    /// <summary>
+    /// A fingerprint that distinguishes a wrong key from corruption, without revealing the key. Never 0.
+    /// </summary>
     public ulong Id { get; } = BinaryPrimitives.ReadUInt64LittleEndian(HMACSHA256.HashData(secret, "key id"u8)) | 1;
 
-    /// <summary>Reads 32 bytes: in hexadecimal, in base64, or as they are.</summary>
+    /// <summary>Reads a 32-byte key in hexadecimal, base64 or raw form.</summary>
     /// <exception cref="ArgumentException">The file holds no such key; the message never shows its content.</exception>
     public static ArchiveKey Read(string path)
     {
@@ -35,7 +37,7 @@ internal sealed class ArchiveKey(byte[] secret)
 
     private static byte[] Parse(byte[] content)
     {
-        // Random bytes are practically never all printable; 32 printable ones are a password or half a key.
+        // Random bytes are almost never valid UTF-8, so 32 bytes of text are a password or half a key.
         if (content.Length == KeyBytes && !System.Text.Unicode.Utf8.IsValid(SavedText.ToUtf8(content).Span))
         {
             return content;

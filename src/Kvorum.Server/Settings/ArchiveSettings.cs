@@ -15,20 +15,22 @@ internal interface IArchiveStore : IDisposable
     /// <exception cref="FileNotFoundException">There is no such file.</exception>
     Stream Open(string name, CancellationToken cancel);
 
-    /// <summary>The file appears whole and durable, or not at all.</summary>
+    /// <summary>Stores a file atomically and durably.</summary>
     /// <param name="content">Seekable; it stays open.</param>
     void Put(string name, Stream content, CancellationToken cancel);
 
-    /// <summary>A missing file is not an error.</summary>
+    /// <summary>Deletes a file. A missing file is not an error.</summary>
     /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
     void Delete(string name, CancellationToken cancel);
 
-    /// <summary>Removes what interrupted writes left in a folder before a time.</summary>
+    /// <summary>Removes the leftovers of interrupted writes that are older than the given time.</summary>
     /// <exception cref="DeleteRefusedException">The permission is missing.</exception>
     void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel);
 }
 
-/// <summary>The permission to delete is withheld, which protects an archive from its own cluster.</summary>
+/// <summary>
+/// Permission to delete was denied. Operators may withhold it to protect an archive from its own cluster.
+/// </summary>
 internal sealed class DeleteRefusedException(string message) : IOException(message);
 
 /// <summary>The validated settings of the archive.</summary>
@@ -38,7 +40,9 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     /// <summary>How long compacted log entries stay on disk, for this leader or the next to archive.</summary>
     public static readonly TimeSpan LogCutDelay = TimeSpan.FromSeconds(10);
 
-    /// <summary>A running cluster adds a file this often. Followers and other clusters rely on it.</summary>
+    /// <summary>
+    /// The longest time between two files of a running cluster. Followers and other clusters rely on it.
+    /// </summary>
     public static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(5);
 
     public static readonly TimeSpan DefaultInterval = TimeSpan.FromMilliseconds(400);
@@ -88,7 +92,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     public static bool IsBucket(string location) =>
         TypedText.Clean(location).StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>A full path, or the usual form of a bucket's URL.</summary>
+    /// <summary>Normalizes a location to a full path or a canonical bucket URL.</summary>
     /// <exception cref="ArgumentException">The text is neither a path nor a bucket's URL.</exception>
     public static string Resolve(string text, string root = "")
     {

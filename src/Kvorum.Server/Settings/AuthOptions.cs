@@ -32,7 +32,7 @@ public sealed record AuthOptions
     /// <summary>A user with the root role, for joining a cluster that has authentication on. Default root.</summary>
     public string JoinUser { get; init; } = "root";
 
-    /// <summary>That user's password. Default: none.</summary>
+    /// <summary>The password of <see cref="JoinUser"/>. Default: none.</summary>
     public string? JoinPassword { get; init; }
 
     /// <summary>The password with which 'serve' creates root and enables authentication.</summary>

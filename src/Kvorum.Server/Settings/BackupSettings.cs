@@ -34,8 +34,11 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
 
     public static string ResolvePath(string text, string root = "") => ResolveDirectory("backup-dir", text, root);
 
-    /// <summary>A plain path is not looked up, so that a hung mount does not block the node's start.</summary>
-    /// <exception cref="ArgumentException">The text was probably not meant as a directory, and names none.</exception>
+    /// <summary>
+    /// Resolves a directory setting. An ordinary path causes no disk access, so a hung mount does not block the node's
+    /// start.
+    /// </summary>
+    /// <exception cref="ArgumentException">The text looks like a mistake, and no such directory exists.</exception>
     public static string ResolveDirectory(string option, string text, string root)
     {
         var path = Path.GetFullPath(text.Length > 0 && TypedPath.MistakeIn(text) is null
@@ -58,7 +61,9 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Switch();
 
-    /// <summary>An ARN, HOST:PATH, a mistyped scheme, or a host of S3. One letter and a colon are a drive.</summary>
+    /// <summary>
+    /// Matches remote locations: an ARN, HOST:PATH, a mistyped s3 scheme, or an S3 host. A drive letter does not match.
+    /// </summary>
     [GeneratedRegex(
         @"\A([^/\\:]{2,}:|s3;?//|[^/\\]*\.amazonaws\.com(/|\z))",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]

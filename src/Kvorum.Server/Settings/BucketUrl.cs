@@ -39,7 +39,9 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
         return url;
     }
 
-    /// <summary>Only for a node, so that commands can still read what one has written under such a prefix.</summary>
+    /// <summary>
+    /// Rejects likely typos. Only nodes call this, so that commands can still read an archive written under such a URL.
+    /// </summary>
     /// <exception cref="ArgumentException">A part of the URL was probably meant as something else.</exception>
     public void RefuseMistakes()
     {
@@ -72,7 +74,9 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
     [GeneratedRegex(@"\A[A-Za-z0-9][A-Za-z0-9._-]{0,254}\z")]
     private static partial Regex Name();
 
-    /// <summary>A folder called region=eu is a common layout, and no mistake.</summary>
+    /// <summary>
+    /// Matches a parameter misplaced in the prefix. A folder such as region=eu is a common layout, and does not match.
+    /// </summary>
     [GeneratedRegex(
         @"([&;,#:\s]|%3F)(endpoint|region)=|endpoint[-_a-z]*=http|\s--[a-z]",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]

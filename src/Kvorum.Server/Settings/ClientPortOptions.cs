@@ -12,10 +12,12 @@ internal sealed record ClientPortOptions
     /// <summary>The hosts that plaintext HTTP requests may name; * for any.</summary>
     public IReadOnlyList<string> AllowedHosts { get; init; } = ["*"];
 
-    /// <summary>Whether the JSON gateway serves others than the dashboard and the members.</summary>
+    /// <summary>
+    /// Whether the JSON gateway serves ordinary clients. It always serves the dashboard and the members.
+    /// </summary>
     public bool HasGateway { get; init; } = true;
 
-    /// <summary>HTTP/2 streams per connection, if the memory budget allows that many; 0: what it allows.</summary>
+    /// <summary>The maximum HTTP/2 streams per connection, capped by the memory budget; 0 for that cap.</summary>
     public long StreamsMax { get; init; }
 
     /// <summary>Silence before an HTTP/2 ping. Null: the default; zero: no pings.</summary>

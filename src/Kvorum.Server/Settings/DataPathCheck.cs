@@ -9,14 +9,20 @@ internal static class DataPathCheck
 
     public const string EtcdRestoreFileName = "etcd-restore";
 
-    /// <summary>Whether the node's data began with the restore in member/, which is outdated from then on.</summary>
+    /// <summary>
+    /// Whether the node was converted from the etcd restore in member/, which has been outdated since.
+    /// </summary>
     public static bool IsConverted(string path) => File.Exists(Path.Combine(path, EtcdRestoreFileName));
 
     public static bool HoldsNode(string path) =>
         File.Exists(Path.Combine(path, MemberFileName)) || File.Exists(Path.Combine(path, "identity"));
 
-    /// <summary>The full path of the directory that was meant; one that holds a node is taken as typed.</summary>
-    /// <exception cref="ArgumentException">The meaning is unclear.</exception>
+    /// <summary>
+    /// Returns the full path of the intended data directory. A path that already holds a node is used exactly as typed.
+    /// </summary>
+    /// <exception cref="ArgumentException">
+    /// The path looks mistyped, or is a link to something other than a directory.
+    /// </exception>
     public static string Resolve(string text, string root = "")
     {
         var path = Path.GetFullPath(TypedPath.ResolveOption("--data-dir", text, HoldsNode, root));
@@ -28,7 +34,9 @@ internal static class DataPathCheck
             : path;
     }
 
-    /// <summary>The database of etcd's data directory, or of its member/ or member/snap/; null for others.</summary>
+    /// <summary>
+    /// Returns the database file if the path is etcd's data directory, or its member/ or member/snap/; otherwise null.
+    /// </summary>
     public static string? EtcdDatabaseIn(string path)
     {
         if (IsConverted(path) && HoldsNode(path))
@@ -36,7 +44,7 @@ internal static class DataPathCheck
             return null;
         }
 
-        // Only etcd's user may look into member/, so its name has to be enough.
+        // Only etcd's user may read member/, so rely on the directory's name.
         var member = Path.Combine(path, "member");
         if (Directory.Exists(member) && !HoldsNode(member))
         {
@@ -47,7 +55,7 @@ internal static class DataPathCheck
         return File.Exists(database) ? database : null;
     }
 
-    /// <summary>Logs where the data is, and what is unusual about that place.</summary>
+    /// <summary>Checks the data directory, logs its path, and warns if it looks wrong.</summary>
     /// <exception cref="IOException">The directory is etcd's, or holds an incomplete restore.</exception>
     public static void BeforeStart(ServerOptions options, ILogger logger)
     {
@@ -69,7 +77,7 @@ internal static class DataPathCheck
             logger.DataDirectoryHoldsEtcd(shown);
         }
 
-        // The second is the first node of 'kvorum up'.
+        // "n1" is the directory of the first node of 'kvorum up'.
         string[] below = [Path.Combine(path, options.Name), Path.Combine(path, "n1")];
         if (!holdsNode && below.FirstOrDefault(HoldsNode) is { } meant)
         {

@@ -46,8 +46,8 @@ public sealed class KvorumOptions
     public List<Uri> JoinUrls { get; } = [];
 
     /// <summary>
-    /// The cluster of <see cref="Members"/> has run before. A node without data then never founds an empty cluster: it
-    /// continues as its member if the others have a quorum within 60 s, and otherwise fails the start. Default: false.
+    /// Declares that the cluster of <see cref="Members"/> already exists. A node without data then never creates an
+    /// empty cluster: it rejoins if the others have a quorum within 60 s, and otherwise fails to start. Default: false.
     /// </summary>
     public bool IsExistingCluster { get; set; }
 
@@ -79,7 +79,7 @@ public sealed class KvorumOptions
     /// </summary>
     public int LeaderPriority { get; set; } = Defaults.LeaderPriority;
 
-    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    /// <summary>Whether a leader transfers leadership to a voter that would commit much faster. Default true.</summary>
     public bool MovesLeaderForLatency { get; set; } = Defaults.MovesLeaderForLatency;
 
     /// <summary>
@@ -173,7 +173,9 @@ public sealed class KvorumOptions
     /// <inheritdoc cref="ServerOptions.HasStableLeadership"/>
     internal bool HasStableLeadership { get; set; }
 
-    /// <summary>Not public, because configuration binding would have to construct it.</summary>
+    /// <summary>
+    /// The storage engine. It is not public, because configuration binding would try to construct it.
+    /// </summary>
     internal StorageEngine? Engine { get; private set; }
 
     /// <summary>
@@ -187,7 +189,7 @@ public sealed class KvorumOptions
         return this;
     }
 
-    /// <summary>The property behind each flag that has no row in <see cref="ScalarSettings"/>.</summary>
+    /// <summary>Maps each flag that is not in <see cref="ScalarSettings"/> to its property name.</summary>
     internal static readonly Dictionary<string, string> PropertyNames = new()
     {
         ["name"] = nameof(Name),
@@ -233,7 +235,7 @@ public sealed class KvorumOptions
         ["peer-cert-allowed-cn"] = $"{nameof(PeerTls)}.{nameof(TlsFiles.AllowedCommonName)}",
     };
 
-    /// <summary>The settings that the server takes unchanged.</summary>
+    /// <summary>Copies the settings that the server uses unchanged.</summary>
     internal ServerOptions ToServerOptions() => ServerOptions.Defaults with
     {
         Engine = Engine,

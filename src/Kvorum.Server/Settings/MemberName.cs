@@ -2,7 +2,10 @@ using System.Text;
 
 namespace Kvorum.Server;
 
-/// <summary>Names appear unquoted in file names, member lists and printed commands: no separators, no spaces.</summary>
+/// <summary>
+/// Validates member names. They appear unquoted in file names, member lists and printed commands, so they cannot
+/// contain separators or spaces.
+/// </summary>
 internal static class MemberName
 {
     public const string Characters = "letters, digits and the characters -_.:@+";

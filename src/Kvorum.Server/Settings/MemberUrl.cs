@@ -6,14 +6,18 @@ internal static class MemberUrl
     public static Uri OwnPeerUrl(ServerOptions options) =>
         options.InitialCluster.Single(member => member.Name == options.Name).PeerUrl;
 
-    /// <summary>Ignores the scheme, which a move to TLS changes.</summary>
+    /// <summary>Compares two URLs but ignores the scheme, which changes when a cluster moves to TLS.</summary>
     public static bool IsSameAddress(Uri? one, Uri? other) => one is not null && other is not null
         && (one.IdnHost, one.Port, one.AbsolutePath) == (other.IdnHost, other.Port, other.AbsolutePath);
 
-    /// <summary>Without a default port: memberships compare this form, and cluster ids are derived from it.</summary>
+    /// <summary>
+    /// Formats a URL without a default port. Memberships compare this form, and cluster ids are derived from it.
+    /// </summary>
     public static string Stored(Uri url) => url.AbsoluteUri.TrimEnd('/');
 
-    /// <summary>Always with the port: people and tools copy this form into flags, which require one.</summary>
+    /// <summary>
+    /// Formats a URL with an explicit port, because users and tools copy it into flags, which require one.
+    /// </summary>
     public static string WithPort(Uri url) => url
         .GetComponents(UriComponents.AbsoluteUri | UriComponents.StrongPort, UriFormat.UriEscaped).TrimEnd('/');
 

@@ -6,7 +6,7 @@ using Kvorum.Protocol.Tls;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Which Redis server, and what in it, a mirror is kept in.</summary>
+/// <summary>The Redis server, database and key prefix of a mirror.</summary>
 internal sealed record MirrorTarget(string Host, int Port, int Database)
 {
     public const string Expected =
@@ -20,13 +20,13 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
 
     public string? Password { get; init; }
 
-    /// <summary>In front of each key; empty: the whole database is the mirror's.</summary>
+    /// <summary>The prefix for all keys; empty if the mirror owns the whole database.</summary>
     public string Prefix { get; init; } = "";
 
     /// <summary>Lists of strings are kept as Redis lists.</summary>
     public bool HasLists { get; init; }
 
-    /// <summary>Whatever is in the way may be deleted.</summary>
+    /// <summary>Whether the mirror may delete existing keys that it did not write.</summary>
     public bool TakesOver { get; init; }
 
     public bool UsesTls { get; init; }
@@ -55,14 +55,14 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
                 : true,
     };
 
-    /// <summary>Without user and password: for logs and for whoever asks.</summary>
+    /// <summary>Returns the URL without credentials, for logs and the status.</summary>
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{(UsesTls ? "rediss" : "redis")}://"
             + $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}/{Database}"
             + $"{(Prefix.Length > 0 ? $"?prefix={Uri.EscapeDataString(Prefix)}" : "")}");
 
-    /// <exception cref="FormatException">It is no such URL; the message says what was expected.</exception>
+    /// <exception cref="FormatException">The URL is invalid; the message says what was expected.</exception>
     public static MirrorTarget Parse(string text)
     {
         if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("redis" or "rediss")
@@ -121,7 +121,10 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
         };
     }
 
-    /// <summary>A part with an @ is the end of a password that was cut in two, and not shown.</summary>
+    /// <summary>
+    /// Creates the error for an invalid part of the URL. A part that contains @ is not shown, because it includes the
+    /// end of an unescaped password.
+    /// </summary>
     private static FormatException NotUnderstood(string part, string expected) => new(
         part.Contains('@', StringComparison.Ordinal)
             ? $"{Expected} (in a password, / ? and @ are written %2F %3F and %40)"

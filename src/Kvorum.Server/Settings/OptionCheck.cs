@@ -10,7 +10,7 @@ internal static class OptionCheck
     /// <summary>Stands for every origin.</summary>
     public const string AnyOrigin = "*";
 
-    /// <summary>The validated options, with each path replaced by the one that was meant.</summary>
+    /// <summary>Cleans the paths in the options, validates the options, and returns them.</summary>
     /// <exception cref="ArgumentException">An option is wrong.</exception>
     public static ServerOptions Resolve(ServerOptions options)
     {
@@ -68,7 +68,9 @@ internal static class OptionCheck
         }
     }
 
-    /// <summary>As browsers write one: scheme, name and unusual port, and nothing behind them.</summary>
+    /// <summary>
+    /// Whether the text is "*" or an origin as browsers send it: only a scheme, a host and any non-default port.
+    /// </summary>
     public static bool IsOrigin(string text) => text == AnyOrigin
         || (Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
             && url.GetLeftPart(UriPartial.Authority) == text);
@@ -77,7 +79,7 @@ internal static class OptionCheck
         || string.Equals(url.IdnHost, "localhost", StringComparison.OrdinalIgnoreCase)
         || (IPAddress.TryParse(url.IdnHost, out var address) && IPAddress.IsLoopback(address));
 
-    /// <exception cref="ArgumentException">One file is named and another that it needs is not.</exception>
+    /// <exception cref="ArgumentException">A setting is given without another that it requires.</exception>
     public static void ValidateTls(TlsFiles files, TlsFlags flags)
     {
         Require(files.KeyPath is not null || files.CertificatePath is null, flags.Certificate,
@@ -87,7 +89,8 @@ internal static class OptionCheck
         Require(files.TrustedCaPath is not null || !files.DemandsCertificate, flags.Demand,
             $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
 
-        // Without it nobody is asked for a certificate, and the name would be checked on the dialling end alone.
+        // These checks need a CA file. Without one, no client certificate is requested, so only outgoing connections
+        // would be checked.
         var check = files.AllowedCommonName is not null ? flags.AllowedCommonName
             : files.AllowedHostnames.Count > 0 ? flags.AllowedHostname
             : files.RevocationsPath is not null ? flags.Revocations
@@ -158,7 +161,7 @@ internal static class OptionCheck
             return;
         }
 
-        // Members that are embedded may answer below a path.
+        // Embedded members may be served under a path prefix.
         ValidateUrls("join", options.JoinUrls, mayBeAnyPort: false, mayHavePath: options.IsEmbedded);
         Require(options.InitialCluster.Count == 1, "join",
             "no other node in initial-cluster: a joining node gets the members from the cluster",
@@ -190,7 +193,7 @@ internal static class OptionCheck
         }
         catch (FormatException e)
         {
-            // Not the URL itself: it may hold a password.
+            // The error omits the URL, which may contain a password.
             throw new ArgumentException($"--mirror: expected {e.Message}.", e);
         }
 

@@ -3,16 +3,16 @@ using System.Text.RegularExpressions;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The server speaks of its settings by their flags. Who embeds a node knows them as properties of
-/// <see cref="KvorumOptions"/>: here the border translates, in failures and in the log.
+/// Rewrites flag names in errors and log messages to the <see cref="KvorumOptions"/> properties that users of an
+/// embedded node know.
 /// </summary>
 internal static partial class OptionNames
 {
-    /// <summary>A message with the settings called as this node's owner calls them.</summary>
+    /// <summary>Rewrites a message's flag names if the node is embedded.</summary>
     public static string For(ServerOptions options, string message) =>
         options.IsEmbedded ? InProperties(message) : message;
 
-    /// <summary>Flags become properties; what is no flag of a server stays.</summary>
+    /// <summary>Replaces known flags with property names, and leaves other text unchanged.</summary>
     public static string InProperties(string message) => Flag().Replace(
         message.Replace("--initial-cluster-state existing", "--initial-cluster-state", StringComparison.Ordinal),
         match => PropertyOf(match.Groups["flag"].Value) is { } name ? $"{nameof(KvorumOptions)}.{name}" : match.Value);
@@ -21,7 +21,7 @@ internal static partial class OptionNames
         ScalarSettings.All.FirstOrDefault(row => row.Name == flag)?.Property
         ?? KvorumOptions.PropertyNames.GetValueOrDefault(flag);
 
-    /// <summary>With two dashes; or without them, where the flag's own dash tells it from other words.</summary>
+    /// <summary>Matches "--flag", or a hyphenated word that may be a flag without its dashes.</summary>
     [GeneratedRegex(@"(?<![^\s(])(?:--(?<flag>[a-z]+(?:-[a-z]+)*)|(?<flag>[a-z]+(?:-[a-z]+)+))(?![^\s:.,;)])")]
     private static partial Regex Flag();
 }

@@ -2,41 +2,45 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>Every limit of the peer wire, with its unit.</summary>
+/// <summary>The limits and timeouts of the peer protocol.</summary>
 internal static class PeerLimits
 {
     /// <summary>
-    /// Frames waiting for one peer; more are dropped and counted, because the protocol repeats itself.
+    /// The maximum bytes queued for one peer. Further frames are dropped and counted, which is safe because Raft
+    /// retransmits.
     /// </summary>
     public static readonly int OutgoingBytesMax =
         new MemoryShares(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, long.MaxValue).PeerBufferBytes;
 
-    /// <summary>A buffer that grew past this in a burst is given back when it runs half empty.</summary>
+    /// <summary>A buffer that grew beyond this size in a burst is released once less than half of it is used.</summary>
     public const int IdleBufferBytesMax = 1024 * 1024;
 
     public const int InitialBufferBytes = 64 * 1024;
 
-    /// <summary>Text blocks: advertised client URLs and reasons.</summary>
+    /// <summary>The maximum size of a text block, which holds advertised client URLs or a reason.</summary>
     public const int TextBytesMax = 2048;
 
     public const int FrameBytesMax = PeerGate.LargeFrameBytesMax;
 
-    /// <summary>Connections to the peer port that have not finished their handshake.</summary>
+    /// <summary>The maximum number of unfinished handshakes on the peer port.</summary>
     public const int PendingHandshakesMax = 32;
 
-    /// <summary>Connections to the peer port that carry HTTP requests of other members.</summary>
+    /// <summary>The maximum number of peer port connections that carry other members' HTTP requests.</summary>
     public const int HttpConnectionsMax = 64;
 
-    /// <summary>All connections to the peer port: handshakes and HTTP never crowd out those for frames.</summary>
+    /// <summary>
+    /// The maximum total connections to the peer port. It is high enough that handshakes and HTTP cannot crowd out Raft
+    /// connections.
+    /// </summary>
     public const int ConnectionsMax = 128 + HttpConnectionsMax;
 
-    /// <summary>Nodes that are heard although they are not among the peers.</summary>
+    /// <summary>The maximum number of connected nodes that are not known peers.</summary>
     public const int GuestsMax = 32;
 
-    /// <summary>Removed peers that are remembered by name.</summary>
+    /// <summary>The maximum number of removed peers whose names are remembered.</summary>
     public const int FormerPeersMax = 64;
 
-    /// <summary>From the first byte to the last of connecting and both hellos.</summary>
+    /// <summary>The total time allowed for connecting and exchanging hellos.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     public static readonly TimeSpan BackOffMin = TimeSpan.FromMilliseconds(20);
@@ -55,6 +59,6 @@ internal static class PeerLimits
     /// <summary>Unanswered probes before the connection counts as half-open and is closed.</summary>
     public const int KeepAliveProbesMax = 3;
 
-    /// <summary>Sent bytes that nobody acknowledged for this long close the connection (TCP_USER_TIMEOUT).</summary>
+    /// <summary>A connection is closed if sent data stays unacknowledged for this long (TCP_USER_TIMEOUT).</summary>
     public const int UnacknowledgedMillisecondsMax = 5000;
 }

@@ -5,22 +5,32 @@ namespace Kvorum.Server;
 /// <summary>The limits that follow from etcd's max-request-bytes and max-txn-ops on one node.</summary>
 internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
 {
-    /// <summary>A request and its copies must fit the queues, each of which has a share of the memory.</summary>
+    /// <summary>
+    /// A request may use at most this fraction of the memory, because its copies must fit in queues that each get only
+    /// a share.
+    /// </summary>
     private const int MemoryDivisor = 24;
 
     public static RequestLimits Default { get; } = new(KvLimits.ValueBytesMax, Txn.OperationsMax);
 
-    /// <summary>Never below the default, which the node's own commands need.</summary>
+    /// <summary>
+    /// The limits for commands. They are never below the defaults, which the node's own commands need.
+    /// </summary>
     public CommandLimits Commands { get; } =
         new(Math.Max(RequestBytes, KvLimits.ValueBytesMax), Math.Max(TxnOperations, Txn.OperationsMax));
 
-    /// <summary>The largest gRPC message read. As in etcd, a slightly oversized request gets its own error.</summary>
+    /// <summary>
+    /// The largest gRPC message that is read. As in etcd, it has some slack, so that a slightly oversized request gets
+    /// a specific error.
+    /// </summary>
     public int MessageBytes => Commands.ValueBytes + (512 * 1024);
 
-    /// <summary>The same as JSON: base64 makes it a third longer.</summary>
+    /// <summary>The largest JSON message, which is larger than the gRPC limit to allow for base64.</summary>
     public int JsonBytes => MessageBytes / 2 * 3;
 
-    /// <summary>Fields and list items of a request: enough for the largest transaction with every field set.</summary>
+    /// <summary>
+    /// The maximum fields and list items in a request: enough for the largest transaction with every field set.
+    /// </summary>
     public int Fields => 16 * Commands.TxnOperationsTotal;
 
     /// <summary>Reduces the options to what the formats and this process's memory allow.</summary>

@@ -6,24 +6,24 @@ namespace Kvorum.Server.Rest;
 internal static class RestLimits
 {
     /// <summary>
-    /// The longest request line a key may need, in bytes: every byte of the longest key percent-encoded, in the path
-    /// or as a cursor, and room for the method and other parameters. Belongs into the host's limits.
+    /// The request line limit for Kestrel. It fits the longest key, fully percent-encoded in the path or as a cursor,
+    /// plus the method and other parameters.
     /// </summary>
     public const int RequestLineBytesMax = 3 * KvLimits.KeyBytesMax + 4096;
 
     /// <summary>The most items on a page of keys.</summary>
     public const int PageItemsMax = 10_000;
 
-    /// <summary>The longest end of a part of a key, in bytes.</summary>
+    /// <summary>The maximum length of the delimiter parameter, in bytes.</summary>
     public const int DelimiterBytesMax = 16;
 
     /// <summary>A folder's keys are counted up to this many.</summary>
     public const int FolderKeysMax = 1000;
 
-    /// <summary>Items on a page when the caller does not say.</summary>
+    /// <summary>The default number of items on a page.</summary>
     public const int PageItemsDefault = 100;
 
-    /// <summary>A page ends with the item that passes this many bytes of keys and values.</summary>
+    /// <summary>A page ends once its keys and values reach this size.</summary>
     public const int PageBytesMax = 4 * 1024 * 1024;
 
     /// <summary>The longest idempotency key, in characters.</summary>
@@ -38,12 +38,14 @@ internal static class RestLimits
     /// <summary>The longest URL of a member, in characters.</summary>
     public const int MemberUrlCharactersMax = 256;
 
-    /// <summary>The most characters of a caller's words repeated in an error.</summary>
+    /// <summary>The maximum characters of client input quoted in an error.</summary>
     public const int EchoMax = 80;
 
-    /// <summary>Bytes of a refused body that are read and thrown away, so that the caller hears the answer.</summary>
+    /// <summary>
+    /// The maximum bytes of a rejected body that are read and discarded, so that the client receives the response.
+    /// </summary>
     public const int DiscardBytesMax = 16 * 1024 * 1024;
 
-    /// <summary>How long throwing them away may take.</summary>
+    /// <summary>The time limit for discarding a rejected body.</summary>
     public static readonly TimeSpan DiscardTimeMax = TimeSpan.FromSeconds(5);
 }

@@ -21,12 +21,12 @@ internal sealed record ScalarSetting(
     /// <summary>The property of <see cref="KvorumOptions"/>; null if an embedded node has none.</summary>
     public string? Property { get; init; }
 
-    /// <summary>What stands for the value in --help; null for the usual word of its kind.</summary>
+    /// <summary>The value's placeholder in --help; null for the default of its kind.</summary>
     public string? ValueName { get; init; }
 
     /// <summary>
-    /// The range binds only the command line, because released programs may set other values. Their value must still
-    /// be positive if <see cref="Min"/> is.
+    /// Whether only the command line enforces the range, because existing programs may set other values in code. Those
+    /// must still be positive if <see cref="Min"/> is.
     /// </summary>
     public bool IsLenient { get; init; }
 

@@ -5,7 +5,7 @@ using System.Text;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Derives ids from what every node is told alike, so that all of them agree without asking each other.
+/// Derives node and cluster ids from settings that all nodes share, so that they agree without communicating.
 /// </summary>
 internal static class ServerIdentity
 {

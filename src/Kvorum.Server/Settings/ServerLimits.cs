@@ -1,18 +1,18 @@
 namespace Kvorum.Server;
 
-/// <summary>Every limit of the client port and of the options, with its unit.</summary>
+/// <summary>The limits and timeouts of the client port and the server's options.</summary>
 internal static class ServerLimits
 {
     public const int MembersMax = 16;
 
     /// <summary>
-    /// What Kestrel reads at most, unless a route lifts it to apply <see cref="RequestLimits"/> with a clear error.
+    /// Kestrel's body size limit. A route may disable it to apply <see cref="RequestLimits"/> with a clearer error.
     /// </summary>
     public const long RequestBodyBytesMax = 4 * 1024 * 1024;
 
     public const int ClientConnectionsMax = 20_000;
 
-    /// <summary>How often a WebSocket is pinged, and how long it may take to answer.</summary>
+    /// <summary>The interval between WebSocket pings, and the timeout for each pong.</summary>
     public static readonly TimeSpan WebSocketPingInterval = TimeSpan.FromSeconds(30);
 
     public const int RequestHeadersMax = 256;
@@ -27,47 +27,53 @@ internal static class ServerLimits
     /// <summary>A large response is encoded and handed to the web server in slices of this many bytes.</summary>
     public const int SliceBytes = 32 * 1024;
 
-    /// <summary>The slowest transfer that may hold reserved memory while memory is scarce.</summary>
+    /// <summary>
+    /// The minimum rate at which a client must transfer data to keep its reservation while memory is scarce.
+    /// </summary>
     public const int TransferBytesPerSecondMin = 64 * 1024;
 
-    /// <summary>How far the sender of a body may fall behind that rate.</summary>
+    /// <summary>How far a client that sends a body may fall behind the minimum transfer rate.</summary>
     public static readonly TimeSpan SenderGrace = TimeSpan.FromSeconds(5);
 
-    /// <summary>The same for the reader of a response, which may be busy with something else.</summary>
+    /// <summary>
+    /// How far a client that reads a response may fall behind the minimum transfer rate. It is longer, because the
+    /// reader may be busy.
+    /// </summary>
     public static readonly TimeSpan ReaderGrace = TimeSpan.FromSeconds(30);
 
     /// <summary>How long the running requests may take to end when the server stops.</summary>
     public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a leader that stops looks for a successor.</summary>
+    /// <summary>How long a stopping leader tries to transfer leadership.</summary>
     public static readonly TimeSpan HandOverTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a node that joins looks for a member that takes it in.</summary>
+    /// <summary>How long a joining node tries to find a member that admits it.</summary>
     public static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(60);
 
-    /// <summary>One question to one member.</summary>
+    /// <summary>The timeout of one join request to one member.</summary>
     public static readonly TimeSpan JoinAttemptTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Between two rounds over all members that could take a node in.</summary>
+    /// <summary>The pause between two rounds of join requests to all members.</summary>
     public static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>A member that was asked may not have heard yet of one that was just added.</summary>
+    /// <summary>How long to keep asking a member that may not yet know of a newly added node.</summary>
     public static readonly TimeSpan MemberNewsTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>The largest answer to such a question.</summary>
+    /// <summary>The maximum size of the response to a join request.</summary>
     public const int JoinAnswerBytesMax = 1024 * 1024;
 
-    /// <summary>How often an idle leader measures the way to its peers and back.</summary>
+    /// <summary>How often an idle leader measures the round-trip time to its peers.</summary>
     public static readonly TimeSpan RoundTripInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Half of the memory the runtime may use (less than the machine's in a container): snapshots, the newest part of
-    /// the log and requests need the rest.
+    /// The default storage quota: half of the memory that the runtime may use, which in a container is less than the
+    /// machine's. Snapshots, the log's tail and requests need the rest.
     /// </summary>
     public static long EngineBytesDefault => Math.Max(1, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
 
     /// <summary>
-    /// For the <see cref="MemoryBudget"/>: a sixth of that memory beyond 64 MiB.
+    /// The default size of the <see cref="MemoryBudget"/>: a sixth of the runtime's memory above 64 MiB, and at least 8
+    /// MiB.
     /// </summary>
     public static long BudgetBytesDefault => BudgetBytesOf(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 

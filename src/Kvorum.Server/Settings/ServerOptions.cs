@@ -65,8 +65,8 @@ public sealed record ServerOptions
     public long SnapshotBytesPerSecond { get; init; } = NodeDefaults.SnapshotBytesPerSecond;
 
     /// <summary>
-    /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is
-    /// at least twice as fast. Default 500 ms.
+    /// A leader whose log syncs take longer than both this and half an election timeout transfers leadership to a voter
+    /// that is at least twice as fast. Default 500 ms.
     /// </summary>
     public TimeSpan SlowSyncMax { get; init; } = NodeDefaults.SlowSyncMax;
 
@@ -75,7 +75,7 @@ public sealed record ServerOptions
     /// </summary>
     public int LeaderPriority { get; init; } = NodeDefaults.LeaderPriority;
 
-    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    /// <summary>Whether a leader transfers leadership to a voter that would commit much faster. Default true.</summary>
     public bool MovesLeaderForLatency { get; init; } = NodeDefaults.MovesLeaderForLatency;
 
     /// <summary>
@@ -135,7 +135,10 @@ public sealed record ServerOptions
     /// <summary>The pause between log files in the archive, 100 ms to 5 s. Default: 400 ms.</summary>
     public TimeSpan? ArchiveInterval { get; init; }
 
-    /// <summary>Connects to an s3:// archive. Only the program has it, so that applications need no AWS SDK.</summary>
+    /// <summary>
+    /// Connects to an s3:// archive. Only the kvorum executable sets it, so that embedding applications need no AWS
+    /// SDK.
+    /// </summary>
     internal Func<BucketUrl, IArchiveStore>? OpenBucket { get; init; }
 
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>
@@ -158,7 +161,9 @@ public sealed record ServerOptions
     /// <summary>Makes this node's data the initial state of a new cluster, of which it is the only member.</summary>
     internal bool ForcesNewCluster { get; init; }
 
-    /// <summary>A restored or forced node starts although its former cluster has a leader.</summary>
+    /// <summary>
+    /// Lets a restored or force-new-cluster node start even though its former cluster still has a leader.
+    /// </summary>
     internal bool IgnoresRunningCluster { get; init; }
 
     /// <summary>Joins the cluster that runs at the URLs of <see cref="InitialCluster"/>, if there is one.</summary>
@@ -170,12 +175,14 @@ public sealed record ServerOptions
     internal ClientPortOptions ClientPort { get; init; } = new();
 
     /// <summary>
-    /// The largest request that this node accepts. Default 1.5 MiB. It is reduced, with a warning, to 32 MiB and to
-    /// 1/24 of the memory that this process may use. Members may differ in it.
+    /// The largest request that this node accepts. Default 1.5 MiB. It is capped, with a warning, at 32 MiB and at 1/24
+    /// of the memory that this process may use. Members may have different values.
     /// </summary>
     public long RequestBytesMax { get; init; } = Kv.KvLimits.ValueBytesMax;
 
-    /// <summary>The most compares, and operations in a branch. Default 128; reduced to 65,535.</summary>
+    /// <summary>
+    /// The maximum number of compares, and of operations per branch, in a transaction. Default 128; capped at 65,535.
+    /// </summary>
     public long TxnOperationsMax { get; init; } = Kv.Txn.OperationsMax;
 
     /// <summary>The size of the <see cref="MemoryBudget"/>.</summary>
@@ -209,8 +216,8 @@ public sealed record ServerOptions
     public TimeSpan MirrorCompareInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The node lives in another program, which may serve its clients: it needs no client port of its own, nobody is
-    /// redirected to one, and people know the settings by their names in <see cref="KvorumOptions"/>.
+    /// Whether the node is embedded in an application. It then needs no client port, never redirects clients, and uses
+    /// <see cref="KvorumOptions"/> names for settings in messages.
     /// </summary>
     internal bool IsEmbedded { get; init; }
 
@@ -249,8 +256,8 @@ public sealed record ServerOptions
 }
 
 /// <summary>
-/// The rows of the numbers and switches above, in groups as --help lists them. The command line, the validation and an
-/// embedded node's messages all read them.
+/// The table of numeric and boolean settings, grouped as in --help. The command line, the validation and an embedded
+/// node's messages all use it.
 /// </summary>
 internal static class ScalarSettings
 {

@@ -2,7 +2,9 @@ using System.Net.Sockets;
 
 namespace Kvorum.Server;
 
-/// <summary>Options that a connection works without. Systems lack different ones, so each is tried.</summary>
+/// <summary>
+/// Sets optional socket options. Support varies by platform, so each is tried separately and failures are ignored.
+/// </summary>
 internal static class SocketTuning
 {
     public static void EnableKeepAlive(Socket socket, int idleSeconds, int intervalSeconds, int probesMax)

@@ -10,7 +10,10 @@ internal static class SocketUrl
 
     public static bool IsSecure(Uri url) => url.Scheme is "https" or "unixs";
 
-    /// <summary>As in etcd, all after the scheme is the path: unix://localhost:2379 is a relative one.</summary>
+    /// <summary>
+    /// Returns a Unix socket's path. As in etcd, it is everything after the scheme, so unix://localhost:2379 is a
+    /// relative path.
+    /// </summary>
     public static string PathOf(Uri url) => Uri.UnescapeDataString(url.AbsoluteUri.Split("://", 2)[^1]).TrimEnd('/');
 
     /// <exception cref="FormatException">The message says what was expected.</exception>
@@ -31,8 +34,8 @@ internal static class SocketUrl
         : (new(SocketType.Stream, ProtocolType.Tcp), new DnsEndPoint(url.IdnHost, url.Port));
 
     /// <summary>
-    /// Ends on cancellation also during a name lookup, which .NET cannot interrupt on Unix and which takes tens of
-    /// seconds if no name server responds. The caller then disposes of the socket.
+    /// Connects, and honours cancellation even during DNS resolution, which .NET cannot interrupt on Unix and which can
+    /// take tens of seconds. After a cancellation the caller disposes the socket.
     /// </summary>
     public static Task ConnectAsync(Socket socket, EndPoint address, CancellationToken cancel) =>
         socket.ConnectAsync(address, cancel).AsTask().WaitAsync(cancel);

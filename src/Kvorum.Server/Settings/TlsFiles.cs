@@ -33,7 +33,7 @@ public sealed record TlsFiles
     /// <summary>A certificate revocation list.</summary>
     internal string? RevocationsPath { get; init; }
 
-    /// <summary>What this node presents when it connects. Null: <see cref="CertificatePath"/>.</summary>
+    /// <summary>The certificate for outgoing connections; null to use <see cref="CertificatePath"/>.</summary>
     internal string? ClientCertificatePath { get; init; }
 
     internal string? ClientKeyPath { get; init; }

@@ -1,8 +1,7 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// What the settings of <see cref="TlsFiles"/> are called where people write them, for messages; empty for those that
-/// cannot be written there.
+/// The flag names of the <see cref="TlsFiles"/> settings, for messages; empty for a setting without a flag.
 /// </summary>
 internal sealed record TlsFlags(
     string Certificate, string Key, string TrustedCa, string Demand, string AllowedCommonName)
@@ -14,7 +13,7 @@ internal sealed record TlsFlags(
         new(
             "peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-client-cert-auth", "peer-cert-allowed-cn");
 
-    /// <summary>Those of a client, as etcdctl's.</summary>
+    /// <summary>The flags of client commands, which match etcdctl's.</summary>
     public static TlsFlags CommandLine { get; } = new("cert", "key", "cacert", "", "");
 
     public bool IsOfPeers => ReferenceEquals(this, Peers);

@@ -4,13 +4,13 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>A node that shall become a member, as a request names it.</summary>
+/// <summary>A request's description of a member to add.</summary>
 internal sealed record MemberWish(string Name, string PeerUrl, IReadOnlyList<string> ClientUrls, bool StaysLearner)
 {
     public MemberAddress ToAddress(ulong node) => new(node, Name, PeerUrl, ClientUrls);
 }
 
-/// <summary>Members in requests and answers.</summary>
+/// <summary>Converts members to and from JSON.</summary>
 internal static class MembersJson
 {
     private const string UrlExpected = "a URL like http://127.0.0.1:2380, without path, query or user";
@@ -73,7 +73,7 @@ internal static class MembersJson
             [.. nodes.Select(node => directory.NameOf(node, added)).Order(StringComparer.Ordinal)];
     }
 
-    /// <summary>One word for what a member is.</summary>
+    /// <summary>Returns a member's kind as shown in responses.</summary>
     public static string KindOf(MemberStatus member) => member switch
     {
         { IsLeaving: true } => "leaving",
@@ -101,7 +101,9 @@ internal static class MembersJson
         _ => throw JsonInput.Wrong(where, "true or false"),
     };
 
-    /// <summary>A URL in one spelling: without the slash at its end, so that equal ones are equal as text.</summary>
+    /// <summary>
+    /// Validates a URL and normalizes it, without a trailing slash, so that equal URLs compare equal as text.
+    /// </summary>
     private static string UrlOf(JsonElement element, string where)
     {
         var text = JsonInput.TextOf(element, where);

@@ -5,8 +5,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// The status as a Python dictionary printed as text, keys in a fixed order: what scripts written for the key/value
-/// assignment read.
+/// Formats the status as a Python dictionary literal with keys in a fixed order, for scripts that parse
+/// <c>/admin/status</c>.
 /// </summary>
 internal static class PythonStatus
 {
@@ -53,7 +53,9 @@ internal static class PythonStatus
         }
     }
 
-    /// <summary>Only a leader knows how far the others are; elsewhere the count is 0.</summary>
+    /// <summary>
+    /// Adds a log index for each other member. Only the leader knows them, so other nodes report a count of 0.
+    /// </summary>
     private static void AddIndexes(
         Builder text, string name, MemberDirectory directory, NodeStatus status, Func<MemberStatus, ulong> indexOf)
     {

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>What the node is at the moment: <c>GET /</c> as JSON, <c>GET /admin/status</c> as text.</summary>
+/// <summary>Serves the node's status: <c>GET /</c> as JSON, and <c>GET /admin/status</c> as text.</summary>
 internal sealed class StatusRoutes(ServerContext context, StatusSources sources, Func<SelfReport> selfCheck)
 {
     /// <param name="page">Responds to a browser that asks for the root.</param>
@@ -23,14 +23,19 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     /// <summary>An alarm's name in etcd's interface.</summary>
     public static string NameOf(AlarmKind alarm) => alarm is AlarmKind.Corrupt ? "CORRUPT" : "NOSPACE";
 
-    /// <summary>A voter stays awaited if it has told this node that it knew it with another directory.</summary>
+    /// <summary>
+    /// Returns the awaited voters that are not connected. A connected voter can still be awaited, if it reported
+    /// knowing this node with another data directory.
+    /// </summary>
     public static ulong[] AbsentAwaitedVoters(NodeStatus status) =>
     [
         .. status.AwaitedVoters.Except(status.Members
             .Where(member => member.IsConnected && member.Node != status.Node).Select(member => member.Node)),
     ];
 
-    /// <summary>The status as any user would get it, without the network: an embedded node may have no port.</summary>
+    /// <summary>
+    /// Builds the status that an ordinary user would get, without HTTP, because an embedded node may have no port.
+    /// </summary>
     public static NodeReport OwnReport(ServerContext context, StatusSources sources, SelfReport health)
     {
         var url = context.Members.ClientUrlOf(context.Members.Self.Node) is { } text ? new Uri(text) : null;
@@ -152,7 +157,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
         return [peer?.Host, peer?.Port, client?.Host, client?.Port];
     }
 
-    /// <summary>Without names of files: anybody may ask here.</summary>
+    /// <summary>
+    /// Explains why the node may not vote. It omits file paths, because any client may read the status.
+    /// </summary>
     private string NoVoteReason(NodeStatus status) => status switch
     {
         { IsRemoved: true } => "it was removed from the cluster",
@@ -165,7 +172,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
     private string NamesOf(IEnumerable<ulong> nodes) => string.Join(", ", nodes.Select(context.Members.NameOf));
 
-    /// <summary>A pre-candidate is a candidate that has not yet raised its term (thesis §9.6).</summary>
+    /// <summary>Maps a role to its name in the status. A pre-candidate (thesis §9.6) is shown as a candidate.</summary>
     private static string StateOf(NodeRole role) => role switch
     {
         NodeRole.Leader => "Leader",

@@ -2,14 +2,17 @@ using Kvorum.Server.Mirror;
 
 namespace Kvorum.Server;
 
-/// <summary>What the status and the metrics report about the parts around the node. Thread-safe.</summary>
+/// <summary>
+/// Supplies the status and the metrics with data from components outside the node, such as the transport and backups.
+/// Thread-safe.
+/// </summary>
 /// <param name="measureDisk">Returns the free bytes, or null if they are unknown.</param>
 internal sealed class StatusSources(Func<long?> measureDisk)
 {
     private readonly Func<long?> _measureDisk = measureDisk;
     private long _diskFreeBytes = measureDisk() ?? -1;
 
-    /// <summary>Whether a CA for client certificates also vouches for peers.</summary>
+    /// <summary>Whether a CA is trusted for both client and peer certificates.</summary>
     public Func<bool> SharesCaWithPeers { get; init; } = () => false;
 
     public Func<IReadOnlyDictionary<string, long>?> TlsChecks { get; init; } = () => null;
@@ -35,7 +38,10 @@ internal sealed class StatusSources(Func<long?> measureDisk)
 
     public Func<Node.LogMarks> Marks { get; init; } = () => new();
 
-    /// <summary>As last measured, because measuring can block on a network file system.</summary>
+    /// <summary>
+    /// The free disk space when it was last measured. It is cached, because measuring can block on a network file
+    /// system.
+    /// </summary>
     public long? DiskFreeBytes => Volatile.Read(ref _diskFreeBytes) is >= 0 and var bytes ? bytes : null;
 
     public void MeasureDisk() => Volatile.Write(ref _diskFreeBytes, _measureDisk() ?? -1);

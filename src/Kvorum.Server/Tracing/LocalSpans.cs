@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// <summary>The span of a call to an embedded node, by OpenTelemetry's database conventions.</summary>
 internal static class LocalSpans
 {
-    /// <param name="arguments">Not captured by the call, because a closure is allocated even with tracing off.</param>
+    /// <param name="arguments">Passed explicitly, because a closure would be allocated even with tracing off.</param>
     public static async Task<TResult> RunAsync<TArguments, TResult>(
         string operation, NodeStatus node, TArguments arguments, Func<TArguments, Task<TResult>> call)
     {

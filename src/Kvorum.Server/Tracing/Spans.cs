@@ -15,7 +15,7 @@ internal static class Spans
 
     public static ActivitySource Source { get; } = new(SourceName, ServerVersion.Text);
 
-    /// <summary>While this is false, a request pays for nothing but this check.</summary>
+    /// <summary>Whether tracing has a listener. If not, this check is a request's only tracing cost.</summary>
     public static bool IsOn => Source.HasListeners();
 
     /// <summary>

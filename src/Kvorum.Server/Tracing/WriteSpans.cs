@@ -45,7 +45,9 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
         return result;
     }
 
-    /// <summary>A write that fails ends in the stage that it had reached.</summary>
+    /// <summary>
+    /// Adds the spans up to the commit. For a failed write, the stage that it had reached gets the error.
+    /// </summary>
     private void AddQueueAndReplication(NodeStatus status, string? errorType)
     {
         var (proposedAt, now) = (_timeline.ProposedAt, Time.GetTimestamp());
