@@ -4,7 +4,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <content>The cluster itself.</content>
+/// <content>Members, alarms, status and snapshots.</content>
 public sealed partial class KvorumClient
 {
     private const int HashBytes = SHA256.HashSizeInBytes;
@@ -20,7 +20,7 @@ public sealed partial class KvorumClient
             member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner))];
     }
 
-    /// <summary>Changes the URL at which peers reach a member. It holds until that member's next start.</summary>
+    /// <summary>Changes the URL at which peers reach a member. The change lasts until that member restarts.</summary>
     /// <exception cref="KvorumRefusedException">There is no such member, or the URL is invalid or taken.</exception>
     public Task UpdateMemberAsync(
         ulong id, Uri peerUrl, CallOptions? options = null, CancellationToken cancel = default)
@@ -59,8 +59,10 @@ public sealed partial class KvorumClient
         return alarms;
     }
 
-    /// <summary>Asks the node that serves this client why requests fail: alarms, a full disk, no leader.</summary>
-    /// <returns>Empty if it knows of no reason.</returns>
+    /// <summary>
+    /// Returns the problems that the connected node reports, such as alarms, a full disk or no leader.
+    /// </summary>
+    /// <returns>An empty list if the node reports none.</returns>
     public async Task<IReadOnlyList<string>> ListProblemsAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
@@ -92,7 +94,7 @@ public sealed partial class KvorumClient
             string? token = null;
             try
             {
-                // A backup needs no quorum, and neither does a password. Only etcd insists on a token.
+                // Try Basic credentials first, because like the backup they need no quorum. Only etcd requires a token.
                 token = renewals == 0 && _caller.Login.Basic is { } basic
                     ? basic
                     : await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
@@ -110,7 +112,8 @@ public sealed partial class KvorumClient
             }
             catch (CopyFailedException e)
             {
-                throw e.Problem; // Not the node's fault: another one would only write behind the fragment.
+                // The output failed, and another node's data would only be appended to the partial file.
+                throw e.Problem;
             }
             catch (GrpcException e) when (AuthErrors.RefusalOf(e.Message) is { } refusal)
             {
@@ -119,7 +122,7 @@ public sealed partial class KvorumClient
                     throw refusal;
                 }
 
-                i--; // The same endpoint, with a new token.
+                i--; // Retry the same endpoint with a new token.
             }
             catch (Exception e) when (e is IOException or HttpRequestException or GrpcException)
             {
@@ -152,7 +155,9 @@ public sealed partial class KvorumClient
         Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
         _caller.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancel);
 
-    /// <summary>Asks one node for the hash of its keys, by gRPC: the JSON gateway has no certificate users.</summary>
+    /// <summary>
+    /// Gets the hash of one node's keys. It uses gRPC, because the JSON gateway cannot authenticate by certificate.
+    /// </summary>
     internal Task<Attempt<V3.HashKVResponse>> HashAtAsync(
         Uri node, long revision, TimeSpan limit, CancellationToken cancel) => _caller.Pool.At(node).AskAsync(
         EtcdMethods.HashKv, MessageBody.Frame(new V3.HashKVRequest { Revision = revision }), stamp: null,
@@ -204,7 +209,7 @@ public sealed partial class KvorumClient
                 $"Snapshot: the {done} bytes received do not match their SHA-256. Save it again.");
     }
 
-    /// <summary>The stream that the copy goes to failed.</summary>
+    /// <summary>Wraps a failure to write the snapshot to the output stream.</summary>
     private sealed class CopyFailedException(IOException problem) : Exception(problem.Message, problem)
     {
         public IOException Problem => problem;

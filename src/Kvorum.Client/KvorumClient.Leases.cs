@@ -6,7 +6,7 @@ namespace Kvorum.Client;
 /// <content>Leases, and watching.</content>
 public sealed partial class KvorumClient
 {
-    /// <summary>How long a cluster that lacks puts with a time to live is not asked for one again.</summary>
+    /// <summary>How long to use the fallback after the cluster has refused a put with a TTL as unsupported.</summary>
     private static readonly TimeSpan TtlProbeInterval = TimeSpan.FromMinutes(1);
 
     private long _lackedTtlAt;
@@ -82,9 +82,9 @@ public sealed partial class KvorumClient
     /// <summary>Streams the changes to a range of keys. The watch connects when it is enumerated.</summary>
     /// <example>
     /// <code>
-    /// await foreach (var told in client.Watch(KeyRange.Prefix("settings/")))
+    /// await foreach (var batch in client.Watch(KeyRange.Prefix("settings/")))
     /// {
-    ///     foreach (var change in told.Changes) Console.WriteLine(change);
+    ///     foreach (var change in batch.Changes) Console.WriteLine(change);
     /// }
     /// </code>
     /// </example>
@@ -92,8 +92,8 @@ public sealed partial class KvorumClient
         new(_caller, range, options ?? new WatchOptions(), _options.PingInterval);
 
     /// <summary>
-    /// Ends the lease a key was on, when <see cref="PutOptions.Ttl"/> made it for this key and the key has left it: or
-    /// it would stand in the cluster's memory until its time is over.
+    /// Revokes a key's former lease if a client created it for <see cref="PutOptions.Ttl"/>. Otherwise the unused lease
+    /// would occupy the cluster's memory until it expires.
     /// </summary>
     internal async Task EndLeftLeaseAsync(Bytes key, long leaseId, CancellationToken cancel)
     {
@@ -109,7 +109,7 @@ public sealed partial class KvorumClient
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
         if (Volatile.Read(ref _lackedTtlAt) is var at && (at == 0 || Time.GetElapsedTime(at) >= TtlProbeInterval))
         {
-            // A server that ignores the metadata refuses these two lease fields together.
+            // Set both Lease and IgnoreLease, so that a server which ignores the TTL metadata refuses the put.
             var request = new V3.PutRequest { Key = Messages.ToPb(key), Value = Messages.ToPb(value), Lease = 1 };
             request.IgnoreLease = true;
             try

@@ -2,7 +2,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <content>Reads that a migration needs of its source.</content>
+/// <content>Reads that a migration makes on its source cluster.</content>
 public sealed partial class KvorumClient
 {
     /// <summary>The cluster's id and its newest revision, confirmed by a quorum.</summary>
@@ -13,7 +13,7 @@ public sealed partial class KvorumClient
         return (answer.Header.ClusterId, answer.Header.Revision);
     }
 
-    /// <summary>The seconds that a lease was granted for, also if it is overdue; 0 when there is none.</summary>
+    /// <summary>Reads a lease's granted TTL in seconds, even if it is overdue; 0 if the lease does not exist.</summary>
     internal async Task<long> ReadGrantedSecondsAsync(long id, CancellationToken cancel) =>
         (await _caller.ReadAsync(
             EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)

@@ -6,8 +6,8 @@ namespace Kvorum.Client;
 
 /// <summary>Manages users and roles. While authentication is enabled, this needs the role <c>root</c>.</summary>
 /// <remarks>
-/// Adding what exists, or naming what does not, throws <see cref="KvorumRefusedException"/> with the reason
-/// <c>FailedPrecondition</c>.
+/// Adding a user or role that exists, or referring to one that does not, throws <see cref="KvorumRefusedException"/>
+/// with the reason <c>FailedPrecondition</c>.
 /// </remarks>
 public sealed class AuthClient
 {
@@ -143,7 +143,7 @@ public sealed class AuthClient
         where T : class, IMessage<T> =>
         _caller.ReadAsync(new GrpcMethod<T>(EtcdMethods.Auth, method, parser), request, timeout: null, cancel);
 
-    /// <summary>The response to every change holds only a header, so one parser reads them all.</summary>
+    /// <summary>Sends a change. All their responses consist of only a header, so one parser serves for all.</summary>
     private Task<AuthEnableResponse> ChangeAsync(string method, IMessage request, CancellationToken cancel) =>
         _caller.RepeatableAsync<AuthEnableResponse>(
             new(EtcdMethods.Auth, method, AuthEnableResponse.Parser), request, timeout: null, cancel);

@@ -2,19 +2,19 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Client;
 
-/// <summary>What came of asking one endpoint once.</summary>
-/// <param name="Outcome">How it ended, as failover cares.</param>
-/// <param name="Answer">Null unless the call went well.</param>
-/// <param name="Code">With <see cref="AttemptOutcome.Answered"/> and no answer: why the cluster refused.</param>
-/// <param name="Problem">Why there is no answer.</param>
-/// <param name="Causes">The problem, for code.</param>
+/// <summary>The result of sending a request once to one endpoint.</summary>
+/// <param name="Outcome">The classification that decides whether to fail over.</param>
+/// <param name="Answer">The response; null if there is none.</param>
+/// <param name="Code">The status code, which gives the reason if the cluster refused the request.</param>
+/// <param name="Problem">A description of the failure; empty on success.</param>
+/// <param name="Causes">The failure's causes, in a form that code can test.</param>
 internal readonly record struct Attempt<TResponse>(
     AttemptOutcome Outcome, TResponse? Answer, GrpcStatusCode Code, string Problem,
     FailureCauses Causes = FailureCauses.None)
 {
     public HistoryHints Hints { get; init; }
 
-    /// <summary>It used all the time that it was given.</summary>
+    /// <summary>Whether the attempt failed by reaching its time limit.</summary>
     public bool IsTimedOut { get; init; }
 
     public static Attempt<TResponse> Done(TResponse answer) =>

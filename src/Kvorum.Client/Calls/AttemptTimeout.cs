@@ -1,12 +1,14 @@
 namespace Kvorum.Client;
 
-/// <summary>Ends an attempt whose endpoint is silent. While a large message moves, the end is postponed.</summary>
+/// <summary>
+/// Cancels an attempt whose endpoint does not respond. The timeout is extended while a large message is transferred.
+/// </summary>
 internal sealed class AttemptTimeout : IDisposable
 {
-    /// <summary>The end of a request may still be in buffers: at most a flow-control window.</summary>
+    /// <summary>How much of a written request may still be in buffers: one flow-control window.</summary>
     private const double BufferedBytesMax = 1 << 20;
 
-    /// <summary>4 Mbit/s.</summary>
+    /// <summary>The assumed speed of a slow link: 4 Mbit/s.</summary>
     private const double SlowBytesPerSecond = 500_000;
 
     private readonly TimeSpan _limit;
@@ -18,7 +20,7 @@ internal sealed class AttemptTimeout : IDisposable
     private volatile bool _hasUploaded;
 
     /// <param name="limit">The attempt's share of the call's time.</param>
-    /// <param name="clock">Null for a limit that nothing postpones.</param>
+    /// <param name="clock">The call's clock; null for a fixed timeout that is never extended.</param>
     public AttemptTimeout(TimeSpan limit, CallClock? clock, Endpoint endpoint, TimeProvider time)
     {
         (_limit, _clock, _endpoint) = (limit, clock, endpoint);
@@ -31,12 +33,17 @@ internal sealed class AttemptTimeout : IDisposable
         ? "the transfer did not finish in time"
         : $"no response within {_limit.TotalSeconds:0.0} s";
 
-    /// <summary>The timeout to send along, which includes the upload. Null once that has proved slow.</summary>
+    /// <summary>
+    /// The grpc-timeout to send, with extra time for a large upload; null if an earlier attempt's transfer was slow.
+    /// </summary>
     public TimeSpan? ForServer(int requestBytes) => requestBytes <= CallClock.PartBytes ? _limit
         : _clock is { HadSlowTransfer: true } ? null
         : _limit + TimeSpan.FromSeconds(requestBytes / SlowBytesPerSecond);
 
-    /// <summary>A write to a buffer does not show that the endpoint is alive, so others keep half the time.</summary>
+    /// <summary>
+    /// Extends the timeout during an upload. A buffered write does not prove that the endpoint is alive, so the
+    /// allowance for buffered bytes leaves half of the remaining time to other endpoints.
+    /// </summary>
     public void OnSending(int bytesSent)
     {
         _hasUploaded = true;
@@ -45,7 +52,9 @@ internal sealed class AttemptTimeout : IDisposable
         Postpone(TimeSpan.FromTicks(Math.Clamp(half.Ticks, _limit.Ticks, (_limit + buffered).Ticks)));
     }
 
-    /// <summary>The endpoint is alive, so its share of the time begins again.</summary>
+    /// <summary>
+    /// Restarts the timeout when part of a large response arrives, which proves that the endpoint is alive.
+    /// </summary>
     public void OnReceiving()
     {
         _endpoint.OnLargeData();
@@ -70,8 +79,8 @@ internal sealed class AttemptTimeout : IDisposable
 
     private void OnDue()
     {
-        // Responses on one connection do not take fair turns, so one that has begun may wait for the others.
-        // That of a large write may be behind the write's own watch event.
+        // Keep waiting while the endpoint delivers other data, because a connection does not interleave its responses
+        // fairly. The response to a large write may even be queued behind that write's watch event.
         if ((_isReceiving || _hasUploaded) && _endpoint.IsReceiving && _clock?.Left > TimeSpan.Zero)
         {
             Postpone(_limit);

@@ -2,15 +2,17 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Client;
 
-/// <summary>Recognizes etcd's authentication errors, most of which only their text tells apart.</summary>
+/// <summary>Recognizes etcd's authentication errors, most of which differ only in their text.</summary>
 internal static class AuthErrors
 {
     public const string NotEnabled = "etcdserver: authentication is not enabled";
 
     private const string NoUser = "etcdserver: user name is empty";
 
-    /// <summary>The request had no effect, and may succeed with a new token.</summary>
-    /// <remarks>etcd's maintenance calls begin the message of an invalid token with "auth".</remarks>
+    /// <summary>Whether the error means that the request had no effect, and may succeed with a new token.</summary>
+    /// <remarks>
+    /// The invalid-token error is matched without its prefix, which is "auth" in etcd's maintenance calls.
+    /// </remarks>
     public static bool NeedsLogin(string detail) => Is(detail, NoUser)
         || Is(detail, ": invalid auth token") || Is(detail, "etcdserver: revision of auth store is old");
 

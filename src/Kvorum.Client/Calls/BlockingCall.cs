@@ -9,13 +9,15 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Client;
 
 /// <summary>
-/// One small gRPC call on a connection of its own, made entirely on the calling thread. <see cref="HttpClient"/> needs
-/// the thread pool even for its synchronous calls, so this speaks the least HTTP/2 that will do (RFC 9113). It reads
-/// no headers: a call that fails just has no responses.
+/// Makes one small gRPC call on a new connection, entirely on the calling thread. <see cref="HttpClient"/> needs the
+/// thread pool even for synchronous calls, so this class implements a minimal subset of HTTP/2 (RFC 9113). It does not
+/// decode headers, so a failed call simply returns no responses.
 /// </summary>
 internal static class BlockingCall
 {
-    /// <summary>The requests must fit one frame, and four times as much fits the initial flow-control window.</summary>
+    /// <summary>
+    /// The maximum frame size. All requests must fit one frame; the initial flow-control window holds about four.
+    /// </summary>
     public const int FrameBytesMax = 16_384;
 
     private const int FrameHeaderBytes = 9;
@@ -32,7 +34,7 @@ internal static class BlockingCall
         GoAway = 7,
     }
 
-    /// <param name="limit">For connecting, and for each read and write.</param>
+    /// <param name="limit">The timeout for connecting, and for each read and write.</param>
     /// <returns>The responses that came before the server ended the call.</returns>
     /// <exception cref="IOException">The connection failed, or a response is malformed.</exception>
     /// <exception cref="SocketException">There is no connection.</exception>
@@ -169,17 +171,19 @@ internal static class BlockingCall
         return responses;
     }
 
-    /// <summary>Settings belong to the connection, and everything else to stream 1.</summary>
+    /// <summary>Builds an HTTP/2 frame. SETTINGS use stream 0, and all other frames stream 1.</summary>
     private static byte[] Frame(FrameType type, byte flags, ReadOnlySpan<byte> payload) =>
     [
         (byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, (byte)type, flags,
         0, 0, 0, (byte)(type is FrameType.Settings ? 0 : 1), .. payload,
     ];
 
-    /// <summary>A literal field that is never indexed (RFC 7541 §6.2.3).</summary>
+    /// <summary>Encodes a header as a never-indexed HPACK literal (RFC 7541 §6.2.3).</summary>
     private static byte[] Field(string name, string value) => [0x10, .. Text(name), .. Text(value)];
 
-    /// <summary>A length with a 7-bit prefix, and the bytes (RFC 7541 §5).</summary>
+    /// <summary>
+    /// Encodes an HPACK string: its length as an integer with a 7-bit prefix, then its bytes (RFC 7541 §5).
+    /// </summary>
     private static List<byte> Text(string text)
     {
         List<byte> encoded = [(byte)Math.Min(text.Length, 127)];

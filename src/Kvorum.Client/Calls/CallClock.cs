@@ -1,17 +1,19 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// The time that a call has used. It stands still while a large message is sent or received, so that a slow link is not
-/// taken for a dead one. Thread-safe.
+/// Measures the time that a call has used. It pauses while a large message is transferred, so that a slow link is not
+/// mistaken for a dead one. Thread-safe.
 /// </summary>
-/// <param name="isDeadline">The limit includes transfers, because the caller gave it for this call.</param>
-/// <param name="onData">Is told whenever a part of a large message has moved.</param>
+/// <param name="isDeadline">Whether the limit also covers transfers, because the caller set it for this call.</param>
+/// <param name="onData">Called whenever part of a large message is sent or received.</param>
 internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadline, Action? onData = null)
 {
-    /// <summary>A larger message moves in parts of this size, each of which counts as progress.</summary>
+    /// <summary>Larger messages are transferred in parts of this size, each of which counts as progress.</summary>
     public const int PartBytes = 16 * 1024;
 
-    /// <summary>Later transfers use up time, or a message that always breaks off would be repeated for ever.</summary>
+    /// <summary>
+    /// The clock excludes only this many failed transfers, so that one which always fails is not retried forever.
+    /// </summary>
     public const int RepeatedTransfersMax = 2;
 
     private readonly long _beganAt = time.GetTimestamp();
@@ -20,10 +22,10 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     private TimeSpan _earlierTransfers;
     private int _repeatedTransfers;
 
-    /// <summary>For all attempts together.</summary>
+    /// <summary>The time limit for all attempts together.</summary>
     public TimeSpan Limit => limit;
 
-    /// <summary>Since the call began, including transfers.</summary>
+    /// <summary>The time since the call began, including transfers.</summary>
     public TimeSpan Age => time.GetElapsedTime(_beganAt);
 
     public TimeSpan Used
@@ -37,7 +39,9 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
         }
     }
 
-    /// <summary>Never less than the shortest attempt, unless that would move a deadline that has passed.</summary>
+    /// <summary>
+    /// The remaining time. Unless the limit is a deadline, it is at least the minimum duration of an attempt.
+    /// </summary>
     public TimeSpan Left => (limit - Used) switch
     {
         var left when left >= Failover.AttemptMin => left,
@@ -45,7 +49,7 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
         _ => Failover.AttemptMin,
     };
 
-    /// <summary>In an attempt that failed.</summary>
+    /// <summary>Whether failed attempts have spent a long time on transfers.</summary>
     public bool HadSlowTransfer
     {
         get

@@ -12,7 +12,7 @@ internal static class CallMetrics
         "db.client.operation.duration", "s", "Duration of database client operations.", tags: null,
         new InstrumentAdvice<double> { HistogramBucketBoundaries = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10] });
 
-    /// <param name="server">Of the last attempt; null if there was none.</param>
+    /// <param name="server">The endpoint of the last attempt; null if there was none.</param>
     public static void Record(string method, Uri? server, TimeSpan duration, Exception? error)
     {
         if (!Duration.Enabled)

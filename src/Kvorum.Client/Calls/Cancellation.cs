@@ -1,6 +1,8 @@
 namespace Kvorum.Client;
 
-/// <summary>Calls run on linked tokens, but a caller expects its own token in the exception.</summary>
+/// <summary>
+/// Helpers for cancellation. Calls run on linked tokens, but a caller expects its own token in the exception.
+/// </summary>
 internal static class Cancellation
 {
     /// <summary>Whether the caller cancelled, and the exception carries another token.</summary>
@@ -13,7 +15,7 @@ internal static class Cancellation
             ? new TaskCanceledException(error.Message, error, caller)
             : new OperationCanceledException(error.Message, error, caller);
 
-    /// <summary>For a task that may fail after its caller has left, which would be an unobserved exception.</summary>
+    /// <summary>Observes the task's exception, in case the task fails after its caller has stopped waiting.</summary>
     public static TTask MayBeAbandoned<TTask>(this TTask task)
         where TTask : Task
     {

@@ -7,8 +7,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Notices that the cluster behind the endpoints was restored or replaced, which makes every revision seen before
-/// meaningless. A history is identified by the token that fires at its end. Thread-safe.
+/// Detects that the cluster was restored or replaced, which invalidates all revisions seen before. Each such event ends
+/// one history and starts another, and a history is identified by the token that fires when it ends. Thread-safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and its tokens outlive the client.")]
 internal sealed class ClusterHistory(ILogger logger)
@@ -20,10 +20,12 @@ internal sealed class ClusterHistory(ILogger logger)
     private long _revision;
     private string? _incarnations;
 
-    /// <summary>Fires when the history ends. Users never get it, so their callbacks cannot delay leases.</summary>
+    /// <summary>
+    /// Fires when the cluster is restored or replaced. Only leases use this token, so user callbacks cannot delay them.
+    /// </summary>
     public CancellationToken LeasesEnded => _leasesEnded.Token;
 
-    /// <summary>The current history and the highest revision seen in it. Take it before sending a request.</summary>
+    /// <summary>The current history and the highest revision seen in it. Read it before sending a request.</summary>
     public HistoryMark Now
     {
         get
@@ -35,7 +37,9 @@ internal sealed class ClusterHistory(ILogger logger)
         }
     }
 
-    /// <summary>The headers that carry a history's revisions, or renew what belongs to one.</summary>
+    /// <summary>
+    /// Returns the header of a key-value response, lease grant or lease renewal; null for other responses.
+    /// </summary>
     public static V3.ResponseHeader? HeaderOf(object? response) => response switch
     {
         V3.RangeResponse range => range.Header,
@@ -50,8 +54,10 @@ internal sealed class ClusterHistory(ILogger logger)
     /// <summary>Whether earlier responses came from a cluster with another id.</summary>
     public bool IsNew(ulong cluster) => Volatile.Read(ref _cluster) is var known && known != 0 && known != cluster;
 
-    /// <param name="sent">As of before the request.</param>
-    /// <param name="isLinearizable">The revision cannot be that of a node that lags.</param>
+    /// <param name="sent">The value of <see cref="Now"/> before the request was sent.</param>
+    /// <param name="isLinearizable">
+    /// Whether the request was linearizable, so that a low revision cannot be due to a lagging node.
+    /// </param>
     public void Observe(HistoryMark sent, ulong cluster, long revision, HistoryHints hints, bool isLinearizable)
     {
         string? evidence;
@@ -91,8 +97,9 @@ internal sealed class ClusterHistory(ILogger logger)
     }
 
     /// <summary>
-    /// A cluster that is created again with the same settings has the same ids. Replacing members or disks one at a
-    /// time, in contrast, leaves some member as it was, or changes the ids.
+    /// Whether the members have kept ids but all have new data directories, as when a cluster is recreated with the
+    /// same settings. A rolling replacement of members or disks instead leaves some member unchanged, or changes the
+    /// ids.
     /// </summary>
     private static bool AreAllReplaced(string? before, string? now)
     {
@@ -119,11 +126,13 @@ internal readonly record struct HistoryHints(string? Incarnations, string? Migra
             response.Headers.NonValidated.TryGetValues(name, out var values) ? values.ToString() : null;
     }
 
-    /// <summary>Whether a migration has copied that cluster's history, at least up to this revision.</summary>
+    /// <summary>
+    /// Whether this cluster was migrated from the given one, and has its history at least up to the revision.
+    /// </summary>
     public bool Continues(ulong cluster, long revision) => Migrated?.Split('@') is [var source, var last]
         && source == cluster.ToString("x", CultureInfo.InvariantCulture)
         && long.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var copied) && copied >= revision;
 }
 
-/// <param name="Replaced">Fires when the history has ended.</param>
+/// <param name="Replaced">Fires when the cluster that issued the revision is restored or replaced.</param>
 internal readonly record struct HistoryMark(long Revision, CancellationToken Replaced);

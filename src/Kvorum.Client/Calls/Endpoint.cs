@@ -32,26 +32,30 @@ internal sealed class Endpoint : IDisposable
     private readonly IPAddress? _address;
     private readonly TimeProvider _time;
 
-    /// <summary>A connection has come about, TLS included: what is sent since may have arrived.</summary>
+    /// <summary>
+    /// Whether a connection, including TLS, was ever established. From then on, a request may have reached the node.
+    /// </summary>
     private volatile bool _wasReached;
 
     private volatile bool _hasResponded;
     private volatile bool _isEtcd;
     private long _receivedAt;
 
-    /// <summary>Null once it has responded: later failures are the cluster's, not the user's.</summary>
+    /// <summary>
+    /// Diagnoses configuration mistakes. It is cleared by the first response, which shows that the settings are right.
+    /// </summary>
     private volatile Func<Uri, Exception, CancellationToken, Task<string?>>? _diagnose;
 
     private volatile string? _cause;
 
     /// <summary>
-    /// In TLS 1.3 a server rejects a client certificate only after the client has finished its handshake, which looks
-    /// like a broken connection. Empty once a response has ruled that out.
+    /// A hint about client certificates for error messages, cleared by the first response. In TLS 1.3 a server rejects
+    /// a client certificate only after the client's handshake has finished, which looks like a broken connection.
     /// </summary>
     private volatile string _certificateHint;
 
-    /// <param name="url">Scheme, host and port; the host is what a certificate must be for.</param>
-    /// <param name="address">Where to connect; null for whatever the host resolves to.</param>
+    /// <param name="url">The scheme, host and port. The server's certificate must match the host.</param>
+    /// <param name="address">The IP address to connect to; null to resolve the host.</param>
     public Endpoint(Uri url, IPAddress? address, KvorumClientOptions options)
     {
         Url = url;
@@ -67,38 +71,38 @@ internal sealed class Endpoint : IDisposable
 
     public Uri Url { get; }
 
-    /// <summary>Where to connect; null for whatever the host resolves to.</summary>
+    /// <summary>The IP address to connect to; null to resolve the host.</summary>
     public IPAddress? Address => _address;
 
     /// <summary>
-    /// Its last gRPC response had no Date header, which every Kvorum node sends and Go's gRPC server omits. A proxy in
-    /// front of etcd may add one, so false is no proof that a retry is safe.
+    /// Whether the server appears to be etcd: its last gRPC response lacked the Date header that every Kvorum node
+    /// sends. A proxy in front of etcd may add one, so false does not prove that a retry is safe.
     /// </summary>
     public bool IsEtcd => _isEtcd;
 
-    /// <summary>It has never responded, for a known reason.</summary>
+    /// <summary>Whether the endpoint has never responded, and the cause was identified.</summary>
     public bool IsDiagnosed => _diagnose is not null && _cause is not null;
 
-    /// <summary>When it last could not serve a call; null while it always could.</summary>
+    /// <summary>The timestamp of the last failed attempt; null if there was none.</summary>
     public long? FailedAt { get; set; }
 
-    /// <summary>A part of some large response has just arrived.</summary>
+    /// <summary>Whether part of any large response arrived within the last second.</summary>
     public bool IsReceiving => _time.GetElapsedTime(Volatile.Read(ref _receivedAt)) < ReceivingGapMax;
 
     public OutageLog Outage { get; } = new();
 
-    /// <summary>Host and port, or address and port, as messages name it.</summary>
+    /// <summary>The endpoint's name in messages: its URL, plus the IP address if one is set.</summary>
     public string Name => _address is null
         ? Url.GetLeftPart(UriPartial.Authority)
         : $"{Url.GetLeftPart(UriPartial.Authority)} ({_address})";
 
-    /// <summary>Asks once.</summary>
-    /// <param name="body">The request with its header.</param>
+    /// <summary>Makes one attempt at a unary gRPC call.</summary>
+    /// <param name="body">The request, framed as a gRPC message.</param>
     /// <param name="stamp">Makes a write take effect once; null for a read.</param>
     /// <param name="limit">How long this attempt may take.</param>
-    /// <param name="onLeader">Is told of the leader's URL when that is another node.</param>
-    /// <param name="clock">Lets the attempt go on while a large message moves.</param>
-    /// <exception cref="OperationCanceledException">The caller gave up; a write may be applied.</exception>
+    /// <param name="onLeader">Receives the leader's URL if the leader is another node.</param>
+    /// <param name="clock">Lets the timeout be extended while a large message is transferred.</param>
+    /// <exception cref="OperationCanceledException">The caller cancelled. A write may still be applied.</exception>
     public Task<Attempt<TResponse>> AskAsync<TResponse>(
         GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, string? authorization, TimeSpan limit,
         Action<string> onLeader, CancellationToken cancel, CallClock? clock = null)
@@ -110,7 +114,8 @@ internal sealed class Endpoint : IDisposable
             using var request = Request(method.Path, content);
             if (timeout.ForServer(body.Length) is { } allowed && !(_isEtcd && method.Path == EtcdMethods.Range.Path))
             {
-                // etcd would also end a large response by it. Without it, a server still notices a cancellation.
+                // Range reads on etcd get no timeout, because it would abort a large response. etcd still notices a
+                // cancellation.
                 request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(allowed));
             }
 
@@ -127,7 +132,8 @@ internal sealed class Endpoint : IDisposable
                     KvorumMetadata.Sequence, once.Sequence.ToString(CultureInfo.InvariantCulture));
                 if (_isEtcd)
                 {
-                    // Without a leader it then refuses at once, instead of timing out with an unknown outcome.
+                    // This makes etcd refuse at once if it has no leader, instead of timing out with an unknown
+                    // outcome.
                     request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
                 }
             }
@@ -149,7 +155,9 @@ internal sealed class Endpoint : IDisposable
             return Judge(response, reader, answer);
         }, cancel);
 
-    /// <summary>Sends a request once. The attempt holds any response, and its error message as the problem.</summary>
+    /// <summary>
+    /// Makes one attempt at an HTTP request. Even an error response is returned, with its message as the problem.
+    /// </summary>
     public Task<Attempt<RestResponse>> SendAsync(
         RestRequest request, string? authorization, TimeSpan limit, CancellationToken cancel) =>
         AttemptAsync(limit, clock: null, async (_, token) =>
@@ -165,13 +173,13 @@ internal sealed class Endpoint : IDisposable
                 response.Causes);
         }, cancel);
 
-    /// <summary>Opens a call that lasts; its messages are written to <paramref name="requests"/>.</summary>
+    /// <summary>Opens a streaming call, whose messages the caller writes to <paramref name="requests"/>.</summary>
     /// <exception cref="HttpRequestException">There is no connection.</exception>
     public async Task<HttpResponseMessage> OpenAsync(
         string path, HttpContent requests, string? authorization, CancellationToken cancel,
         (string Key, string Value)? metadata = null)
     {
-        // The ping interval is fixed per connection, so it must be known before a stream picks one.
+        // Identify the server first, because etcd needs a longer ping interval, which is fixed per connection.
         await IdentifyAsync(cancel).ConfigureAwait(false);
         var request = Request(path, requests);
         request.Headers.TryAddWithoutValidation(KvorumMetadata.HasLeader, "true");
@@ -192,7 +200,7 @@ internal sealed class Endpoint : IDisposable
         _etcdHttp.Dispose();
     }
 
-    /// <summary>What an exception of the framework's HTTP client is about.</summary>
+    /// <summary>Describes the root cause of a failed HTTP request.</summary>
     public static string ReasonOf(HttpRequestException e) =>
         e.GetBaseException() is AuthenticationException tls && tls.Message.Contains("frame", StringComparison.Ordinal)
             ? "the response is not TLS. If the node has no certificate, connect with http://"
@@ -207,7 +215,9 @@ internal sealed class Endpoint : IDisposable
         _ => FailureCauses.None,
     };
 
-    /// <summary>For a gRPC response, which a node always sends with status 200.</summary>
+    /// <summary>
+    /// Classifies a gRPC response by its HTTP status. A node always sends 200, so 404 means another server.
+    /// </summary>
     public static FailureCauses CausesOf(HttpResponseMessage response) =>
         response.StatusCode is HttpStatusCode.NotFound ? FailureCauses.NotANode : FailureCauses.None;
 
@@ -252,12 +262,13 @@ internal sealed class Endpoint : IDisposable
     {
         if (authorization?.StartsWith("Basic ", StringComparison.Ordinal) == true)
         {
-            // etcd logs every token that it rejects. It rejects this one too, and the caller then logs in.
+            // Never send the password to etcd, which logs every rejected token. It rejects the stand-in, and the caller
+            // then logs in.
             await IdentifyAsync(cancel).ConfigureAwait(false);
             authorization = _isEtcd ? "password-withheld" : authorization;
         }
 
-        // etcd 3.4 verifies a token even while authentication is off.
+        // Omit the placeholder, because etcd 3.4 verifies a token even while authentication is off.
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
         var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
         (_isEtcd, _hasResponded) = (!response.Headers.NonValidated.Contains("date"), true);
@@ -336,7 +347,7 @@ internal sealed class Endpoint : IDisposable
 
         detail = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Reason) ?? detail;
 
-        // A node says so when another attempt may do better; what stands between may fail without saying anything.
+        // A node marks retryable failures with the effect header. A proxy does not, so check the status code too.
         var effect = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Effect)
             ?? (IsRefusedBeforeProposal(detail) ? KvorumMetadata.NoEffect : null);
         return effect is not null
@@ -347,11 +358,15 @@ internal sealed class Endpoint : IDisposable
             : Attempt<TResponse>.Refused(code, detail);
     }
 
-    /// <summary>etcd sends no effect header, but returns these only from the checks that precede a request.</summary>
+    /// <summary>
+    /// Whether etcd, which sends no effect header, returns this error only before it proposes a request.
+    /// </summary>
     private static bool IsRefusedBeforeProposal(string detail) =>
         detail is "etcdserver: no leader" or "etcdserver: rpc not supported for learner";
 
-    /// <summary>Otherwise megabytes wait in the socket, where they hide an upload's progress and delay pings.</summary>
+    /// <summary>
+    /// Limits a socket's unsent bytes. Otherwise it buffers megabytes, which hides upload progress and delays pings.
+    /// </summary>
     private static void LimitUnsentBytes(Socket socket)
     {
         try
@@ -395,7 +410,8 @@ internal sealed class Endpoint : IDisposable
                 await socket.ConnectAsync(_address, Url.Port, cancel).ConfigureAwait(false);
             }
 
-            _ = socket.RemoteEndPoint; // Fails after a reset. The handler reads it too, but does not wrap that error.
+            // Throws after a reset. The HTTP handler reads this property too, but would not wrap the exception.
+            _ = socket.RemoteEndPoint;
             LimitUnsentBytes(socket);
             return new NetworkStream(socket, ownsSocket: true);
         }

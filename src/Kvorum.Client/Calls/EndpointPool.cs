@@ -5,16 +5,18 @@ using Kvorum.Protocol.Sockets;
 
 namespace Kvorum.Client;
 
-/// <summary>The endpoints of a cluster, and which of them to ask first.</summary>
+/// <summary>Resolves the endpoints of a cluster, and tracks which one to try first.</summary>
 internal sealed class EndpointPool : IDisposable
 {
-    /// <summary>A name is not looked up more often than this.</summary>
+    /// <summary>The minimum interval between DNS lookups.</summary>
     private static readonly TimeSpan LookupInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>The framework's timers end at 49 days.</summary>
+    /// <summary>Caps the wait for a lookup, because .NET timers allow at most 49 days.</summary>
     private static readonly TimeSpan LookupWaitMax = TimeSpan.FromDays(1);
 
-    /// <summary>A leader that has just not answered is not asked first, whoever names it.</summary>
+    /// <summary>
+    /// For this long after a failure, an endpoint is not preferred even if other nodes report it as the leader.
+    /// </summary>
     private static readonly TimeSpan Distrust = TimeSpan.FromSeconds(10);
 
     private readonly KvorumClientOptions _options;
@@ -34,19 +36,26 @@ internal sealed class EndpointPool : IDisposable
     public EndpointPool(KvorumClientOptions options, CancellationToken closing) =>
         (_options, _closing) = (options, closing);
 
-    /// <summary>Which one to ask first: the leader when somebody has told, else the last that answered.</summary>
+    /// <summary>
+    /// The index of the endpoint to try first: the leader if it is known, otherwise the last one that responded.
+    /// </summary>
     public int Preferred => _preferred;
 
     /// <summary>The endpoints as of the last lookup; at least one after the first call.</summary>
     public Endpoint[] Known => _endpoints;
 
-    /// <summary>The endpoints as they are now, at least one. A call keeps the list it began with.</summary>
+    /// <summary>
+    /// Returns the current endpoints (at least one), after a DNS lookup if they are stale. A call keeps its initial
+    /// list.
+    /// </summary>
     /// <exception cref="KvorumUnavailableException">No name resolves, and none did before.</exception>
     /// <exception cref="ObjectDisposedException">The client was disposed during a lookup.</exception>
     public ValueTask<Endpoint[]> EndpointsAsync(CancellationToken cancel) =>
         _isStale ? new(SharedLookupAsync().WaitAsync(cancel)) : new(_endpoints);
 
-    /// <summary>The same for a call with a timeout, which falls back on the known endpoints after half of it.</summary>
+    /// <summary>
+    /// Returns the current endpoints, or the previous ones if the DNS lookup takes more than half of the timeout.
+    /// </summary>
     public async ValueTask<Endpoint[]> EndpointsAsync(TimeSpan timeout, CancellationToken cancel)
     {
         if (!_isStale)
@@ -66,15 +75,17 @@ internal sealed class EndpointPool : IDisposable
         }
     }
 
-    /// <summary>Any member, outside failover: only the limit of a request bounds the time to connect.</summary>
+    /// <summary>
+    /// Returns an endpoint for direct calls to any member. Only the request's timeout limits the time to connect.
+    /// </summary>
     public Endpoint At(Uri url) => _direct.GetOrAdd(
         url, _ => new Endpoint(url, address: null, _options with { ConnectTimeout = Timeout.InfiniteTimeSpan }));
 
-    /// <summary>This one has answered.</summary>
+    /// <summary>Makes later calls try this endpoint first.</summary>
     public void Prefer(int endpoint) => _preferred = endpoint;
 
-    /// <summary>The leader's URL, as a node knows it.</summary>
-    /// <returns>False when that is none of the endpoints, or one that has just failed.</returns>
+    /// <summary>Makes later calls try the leader first, given the URL that a node reported for it.</summary>
+    /// <returns>False if the URL is not among the endpoints, or that endpoint has failed recently.</returns>
     public bool PreferLeader(string url)
     {
         if (!Uri.TryCreate(url, UriKind.Absolute, out var leader))
@@ -96,7 +107,9 @@ internal sealed class EndpointPool : IDisposable
         return false;
     }
 
-    /// <summary>An endpoint could not serve a call: where names stand for addresses, they may have changed.</summary>
+    /// <summary>
+    /// Records a failure, and marks any <c>dns+</c> addresses as stale, because they may have changed.
+    /// </summary>
     public void Failed(Endpoint endpoint)
     {
         endpoint.FailedAt = _options.Time.GetTimestamp();
@@ -179,7 +192,8 @@ internal sealed class EndpointPool : IDisposable
 
     private void Replace(Endpoint[] found)
     {
-        // Calls may still use what is gone, so it is closed with the client; names do not change often.
+        // Calls in flight may still use a removed endpoint, so it stays open until the client is disposed. DNS records
+        // rarely change, so few accumulate.
         var before = _endpoints;
         _retired.AddRange(before.Except(found));
         var last = before.Length > 0 ? before[_preferred % before.Length] : null;

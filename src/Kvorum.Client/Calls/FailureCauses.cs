@@ -15,7 +15,9 @@ internal enum FailureCauses
     /// <summary>The system's CAs do not include the issuer of the endpoint's certificate.</summary>
     UntrustedIssuer = 4,
 
-    /// <summary>A web server responded, but no node: a node speaks HTTP/2 and explains each 404.</summary>
+    /// <summary>
+    /// Some other web server responded. A node would support HTTP/2, and include an explanation in each 404.
+    /// </summary>
     NotANode = 8,
 
     /// <summary>The node refuses all clients until authentication is enabled.</summary>

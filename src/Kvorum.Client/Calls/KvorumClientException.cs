@@ -7,8 +7,8 @@ public abstract class KvorumClientException(string message, Exception? inner = n
     public abstract bool IsSafeToRetry { get; }
 
     /// <summary>
-    /// The quota of a prefix or user refused the request, or one of its attempts. The message names the quota, its use
-    /// and its limit. A retry can succeed once there is room.
+    /// Whether a prefix or user quota refused the request or one of its attempts. The message names the quota, its
+    /// usage and its limit. A retry can succeed once the usage has fallen.
     /// </summary>
     public bool IsQuotaExceeded => Causes.HasFlag(FailureCauses.QuotaExceeded);
 

@@ -3,7 +3,7 @@ using System.Net;
 namespace Kvorum.Client;
 
 /// <summary>A request body that reports its progress.</summary>
-/// <param name="onSending">Takes the bytes written so far.</param>
+/// <param name="onSending">Receives the number of bytes written so far.</param>
 internal sealed class LargeBody(byte[] body, Action<int> onSending) : HttpContent
 {
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>

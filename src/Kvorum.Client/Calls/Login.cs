@@ -12,19 +12,21 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class Login(KvorumClientOptions options)
 {
-    /// <summary>How many rejected tokens in a row a call replaces before it fails.</summary>
+    /// <summary>How many times in a row a call may replace a rejected token before it fails.</summary>
     public const int RenewalsMax = 3;
 
     /// <summary>
-    /// Sent while authentication is off. Once it is on, nodes reject this, whereas a request without a token would
-    /// run as the user of the client certificate.
+    /// The token to send while authentication is off. Nodes reject it once authentication is on, whereas a request
+    /// without a token would run as the client certificate's user.
     /// </summary>
     public const string Placeholder = "none";
 
-    /// <summary>Keeps a busy application with a wrong password from flooding the nodes with logins.</summary>
+    /// <summary>
+    /// How long a refused login is cached, so that a busy application with a wrong password does not flood the nodes.
+    /// </summary>
     private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How often a password that stays wrong is logged.</summary>
+    /// <summary>The minimum interval between log messages about refused logins.</summary>
     private static readonly TimeSpan ReportInterval = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _logger = options.Loggers.CreateLogger("Kvorum.Client");
@@ -36,7 +38,10 @@ internal sealed class Login(KvorumClientOptions options)
     private volatile Refusal? _refusal;
     private volatile Refusal? _reported;
 
-    /// <summary>When a blocking login last failed. Its cause is unknown, so other calls do not fail with it.</summary>
+    /// <summary>
+    /// When a blocking login last failed, per endpoint. The cause is unknown, so the failure does not affect other
+    /// calls.
+    /// </summary>
     private readonly ConditionalWeakTable<Endpoint, StrongBox<long>> _failedAt = [];
 
     /// <summary>Basic credentials, which a node verifies without a quorum; null without a user.</summary>
@@ -46,7 +51,9 @@ internal sealed class Login(KvorumClientOptions options)
         $"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}";
 
     /// <summary>Makes an attempt with a token, and repeats it with a new one if the node rejects the token.</summary>
-    /// <param name="isLocal">The request needs no quorum, so it avoids a login, which does.</param>
+    /// <param name="isLocal">
+    /// Whether the request needs no quorum. It then tries Basic credentials, because a login needs one.
+    /// </param>
     /// <param name="send">Takes the authorization header and the time that is left.</param>
     public Task<Attempt<T>> AttemptAsync<T>(
         Endpoint endpoint, TimeSpan limit, bool isLocal, Func<string?, TimeSpan, Task<Attempt<T>>> send,
@@ -65,13 +72,15 @@ internal sealed class Login(KvorumClientOptions options)
             var failed => throw new AttemptFailedException(failed.Problem, failed.Causes),
         };
 
-    /// <summary>The token for a call that cannot wait for a login.</summary>
+    /// <summary>Returns the current token, for a call that cannot wait for a login.</summary>
     public string? CurrentFor(Endpoint endpoint) => options.User is null ? options.Token
         : Volatile.Read(ref _token) is { } token and not Placeholder ? token
         : endpoint.IsEtcd ? null : Placeholder;
 
     /// <summary>Logs in without the thread pool. Throws as <see cref="BlockingCall.Run"/> does.</summary>
-    /// <param name="token">A new token or, after a failure, what to send in case authentication is off now.</param>
+    /// <param name="token">
+    /// The new token. After a failure, it is the value that works if authentication is now off.
+    /// </param>
     /// <returns>Whether another attempt may succeed.</returns>
     public bool TryLogInBlocking(Endpoint endpoint, TimeSpan limit, out string? token)
     {
@@ -89,7 +98,7 @@ internal sealed class Login(KvorumClientOptions options)
         }
         else
         {
-            // The node may only be unavailable, so the current token stays for the others.
+            // The node may merely be unavailable, so keep the current token for other calls.
             _failedAt.AddOrUpdate(endpoint, new(options.Time.GetTimestamp()));
         }
 
@@ -203,7 +212,7 @@ internal sealed class Login(KvorumClientOptions options)
             { Outcome: AttemptOutcome.Answered, Code: not GrpcStatusCode.ResourceExhausted } =>
                 Attempt<string>.Refused(attempt.Code, attempt.Problem),
 
-            // The call was not sent.
+            // Only the login failed; the actual request was never sent.
             _ => Attempt<string>.Failed(hadNoEffect: true, attempt.Problem, attempt.Causes) with
             {
                 IsTimedOut = attempt.IsTimedOut,

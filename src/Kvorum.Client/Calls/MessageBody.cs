@@ -5,7 +5,7 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Client;
 
-/// <summary>The body of a call whose messages are sent as they come.</summary>
+/// <summary>The request body of a streaming gRPC call.</summary>
 internal sealed class MessageBody : HttpContent
 {
     private readonly TaskCompletionSource<Stream> _stream = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -13,7 +13,7 @@ internal sealed class MessageBody : HttpContent
 
     public MessageBody() => Headers.TryAddWithoutValidation("Content-Type", GrpcText.ContentType);
 
-    /// <summary>A message as it stands on a gRPC stream.</summary>
+    /// <summary>Encodes a message with its gRPC length prefix.</summary>
     public static byte[] Frame(IMessage message)
     {
         var output = new ArrayBufferWriter<byte>(GrpcFraming.HeaderBytes + message.CalculateSize());
@@ -29,7 +29,7 @@ internal sealed class MessageBody : HttpContent
         await stream.FlushAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>No more messages come.</summary>
+    /// <summary>Ends the request stream.</summary>
     public void End() => _end.TrySetResult();
 
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>

@@ -7,20 +7,24 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Client;
 
-/// <summary>The messages of an answer, and how the call ended.</summary>
-/// <param name="onData">Is told of each part of a large message.</param>
+/// <summary>Reads the messages and the final status of a gRPC response.</summary>
+/// <param name="onData">Called for each part of a large message.</param>
 internal sealed class MessageReader<TResponse>(
     HttpResponseMessage response, Stream stream, MessageParser<TResponse> parser, Action? onData = null)
     where TResponse : class, IMessage<TResponse>
 {
-    /// <summary>A node answers at most 64 MiB of rows; more is no answer of a node.</summary>
+    /// <summary>
+    /// The largest message accepted. A node returns at most 64 MiB of rows, so a larger message is invalid.
+    /// </summary>
     private const int MessageBytesMax = 128 << 20;
 
     private readonly byte[] _header = new byte[GrpcFraming.HeaderBytes];
 
-    /// <summary>The next message; null at the end, when <see cref="Status"/> tells how it went.</summary>
-    /// <exception cref="IOException">The answer broke off.</exception>
-    /// <exception cref="GrpcException">What came is no message.</exception>
+    /// <summary>
+    /// Reads the next message. Returns null at the end of the stream, after which <see cref="Status"/> is available.
+    /// </summary>
+    /// <exception cref="IOException">The response was interrupted.</exception>
+    /// <exception cref="GrpcException">The data is not a valid message.</exception>
     public async ValueTask<TResponse?> ReadAsync(CancellationToken cancel)
     {
         var read = await stream.ReadAtLeastAsync(_header, _header.Length, throwOnEndOfStream: false, cancel)
@@ -80,7 +84,7 @@ internal sealed class MessageReader<TResponse>(
         return (code, GrpcText.Decode(HeaderOf(response, GrpcText.MessageHeader) ?? ""));
     }
 
-    /// <summary>A value after the messages, or before them where there are none.</summary>
+    /// <summary>Returns a trailer's value, or else that of the header, as in a trailers-only response.</summary>
     public static string? HeaderOf(HttpResponseMessage response, string name) =>
         response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values)
             ? values.FirstOrDefault()

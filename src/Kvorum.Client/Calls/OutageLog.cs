@@ -3,7 +3,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client;
 
-/// <summary>Makes one endpoint's outage one warning at its beginning and one message at its end. Thread-safe.</summary>
+/// <summary>
+/// Limits the logging of an endpoint's outage to a warning when it starts and a message when it ends. Thread-safe.
+/// </summary>
 internal sealed class OutageLog
 {
     private readonly object _lock = new();
@@ -11,7 +13,7 @@ internal sealed class OutageLog
     private long _beganAt;
     private bool _needsQuorum;
 
-    /// <param name="needsQuorum">The request was not one that a node can serve alone.</param>
+    /// <param name="needsQuorum">Whether the failed request needed a quorum.</param>
     /// <returns>The level at which to log this failure.</returns>
     public LogLevel Failed(bool needsQuorum)
     {
@@ -25,7 +27,9 @@ internal sealed class OutageLog
         }
     }
 
-    /// <param name="hasQuorum">False for a request that a node serves alone, which ends no loss of quorum.</param>
+    /// <param name="hasQuorum">
+    /// Whether the successful request needed a quorum. Only such a request ends a quorum outage.
+    /// </param>
     public void Served(ILogger logger, string endpoint, bool hasQuorum)
     {
         if (_failures == 0)

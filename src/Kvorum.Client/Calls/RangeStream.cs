@@ -5,20 +5,20 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Client;
 
 /// <summary>
-/// One attempt at <c>RangeStream</c>. It ends silently on any failure, because the caller can go on with a page, which
-/// has retries, logins and errors. That also covers servers that lack the method.
+/// Makes one attempt at a <c>RangeStream</c> call, and ends silently on any failure, including a server without the
+/// method. The caller then continues with a paged read, which handles retries, logins and errors.
 /// </summary>
 internal static class RangeStream
 {
-    /// <param name="limit">For each message, or each part of a large one.</param>
-    /// <param name="onData">Is told of each part of a large message.</param>
+    /// <param name="limit">The timeout for each message, or for each part of a large one.</param>
+    /// <param name="onData">Called for each part of a large message.</param>
     /// <returns>The chunks. The range is complete if the last one has a header.</returns>
     public static async IAsyncEnumerable<RangeResponse> ReadAsync(
         Caller caller, RangeRequest request, TimeSpan limit, Action? onData,
         [EnumeratorCancellation] CancellationToken cancel)
     {
         AttemptTimeout? timeout = null;
-        var endpoints = caller.Pool.Known; // A page came before.
+        var endpoints = caller.Pool.Known; // An earlier page read has resolved the endpoints.
         var endpoint = endpoints[caller.Pool.Preferred % endpoints.Length];
         var current = caller.Login.CurrentFor(endpoint);
         var token = current is Login.Placeholder ? caller.Login.Basic : current;

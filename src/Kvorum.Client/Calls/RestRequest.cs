@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 
 namespace Kvorum.Client;
 
-/// <summary>A request to Kvorum's HTTP API, for what etcd's API lacks.</summary>
+/// <summary>A request to Kvorum's HTTP API, for features that etcd's API lacks.</summary>
 internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonNode? Body = null)
 {
     /// <summary>Marks a write, and keeps a retry from applying it twice.</summary>

@@ -28,7 +28,7 @@ internal sealed record RestResponse(int Status, byte[] Body)
             ? FailureCauses.QuotaExceeded
             : FailureCauses.None;
 
-    /// <summary>Null unless the credentials or the permissions did not suffice.</summary>
+    /// <summary>The exception for an authentication or permission failure; null for any other response.</summary>
     public KvorumRefusedException? AccessError => Status switch
     {
         401 => AuthErrors.Unauthenticated(Error),

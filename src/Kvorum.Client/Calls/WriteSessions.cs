@@ -3,30 +3,32 @@ using System.Collections.Concurrent;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A client session and a number in it: the cluster applies what comes under them once (thesis §6.3).
+/// A client session and a sequence number. The cluster applies a write with a given stamp only once (thesis §6.3).
 /// </summary>
 internal readonly record struct SessionStamp(string Session, ulong Sequence)
 {
-    /// <summary>The first command of a session that nobody has seen.</summary>
+    /// <summary>Returns the first stamp of a new session.</summary>
     public static SessionStamp New() => new(Guid.NewGuid().ToString("N"), 1);
 
     public SessionStamp Next() => this with { Sequence = Sequence + 1 };
 }
 
 /// <summary>
-/// The client sessions of this process: one for each write under way, so that the numbers of each rise one by one and
-/// no write waits for another.
+/// A pool of client sessions. Each write in flight has its own, so that a session's sequence numbers are consecutive
+/// and no write waits for another.
 /// </summary>
 internal sealed class WriteSessions
 {
-    /// <summary>Sessions kept for later writes. The cluster keeps 100,000 in all and forgets the oldest.</summary>
+    /// <summary>
+    /// The maximum number of idle sessions. The cluster keeps 100,000 in total, and evicts the oldest.
+    /// </summary>
     private const int FreeMax = 1_000;
 
     private readonly ConcurrentStack<SessionStamp> _free = new();
     private int _freeCount;
 
     /// <summary>
-    /// A number for a new write in a session that the cluster knows; false when a new one must be opened.
+    /// Takes an idle session with its next sequence number. Returns false if a new session must be opened.
     /// </summary>
     public bool TryTake(out SessionStamp next)
     {
@@ -39,16 +41,16 @@ internal sealed class WriteSessions
         return true;
     }
 
-    /// <summary>The cluster does not know them any more.</summary>
+    /// <summary>Discards all idle sessions, because the cluster has expired them.</summary>
     public void Clear()
     {
         while (TryTake(out _))
         {
-            // Whoever returns one meanwhile has just heard that it is known.
+            // A session that is returned concurrently may stay, because the cluster has just accepted it.
         }
     }
 
-    /// <summary>What became of the write under this number is known: the session can go on.</summary>
+    /// <summary>Returns a session to the pool, once the outcome of its last write is known.</summary>
     public void Return(SessionStamp done)
     {
         if (Interlocked.Increment(ref _freeCount) <= FreeMax)

@@ -2,22 +2,22 @@ using System.Threading.Channels;
 
 namespace Kvorum.Client;
 
-/// <summary>Changes on their way to one reader.</summary>
+/// <summary>Buffers a dictionary's changes for one reader.</summary>
 /// <remarks>
-/// A reader that is slow costs no more than <see cref="ChangesMax"/> changes and the picture it saw last. What goes
-/// beyond is dropped, and made up for by comparing that picture with the newest: it misses values that were replaced in
-/// between, never the last one.
+/// A slow reader retains at most <see cref="ChangesMax"/> changes and the snapshot that it saw last. On overflow the
+/// changes are dropped, and the reader gets the difference between that snapshot and the newest. It may miss
+/// intermediate values, but never the latest.
 /// </remarks>
 internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
     where TValue : notnull
 {
-    /// <summary>Changes that wait for a slow reader.</summary>
+    /// <summary>The maximum number of buffered changes.</summary>
     public const int ChangesMax = 10_000;
 
     private readonly object _lock = new();
     private readonly Queue<(DictionaryPicture<TValue> After, List<DictionaryChange<TValue>> Changes)> _waiting = new();
 
-    /// <summary>Says that there is something to take; more than once is not more.</summary>
+    /// <summary>Wakes the reader when changes are available. Repeated signals are coalesced.</summary>
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true });
 
@@ -26,7 +26,7 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
     private int _waitingChanges;
     private bool _mustCompare;
 
-    /// <param name="changes">Null when they are not known: then the reader compares.</param>
+    /// <param name="changes">Null if the changes are unknown, in which case the reader compares snapshots.</param>
     public void Add(DictionaryPicture<TValue> after, List<DictionaryChange<TValue>>? changes)
     {
         lock (_lock)
@@ -48,7 +48,7 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
         _signal.Writer.TryWrite(true);
     }
 
-    /// <summary>No more comes; the reader takes what waits, then hears the reason, if there is one.</summary>
+    /// <summary>Completes the queue. The reader gets the remaining changes, and then the exception, if any.</summary>
     public void End(Exception? reason) => _signal.Writer.TryComplete(reason);
 
     /// <summary>The next changes, in order; null at the end.</summary>
@@ -63,7 +63,7 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
 
             if (!await _signal.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
             {
-                return Take(); // What came between the last look and the end.
+                return Take(); // Changes may have arrived just before the queue was completed.
             }
 
             _signal.Reader.TryRead(out _);
@@ -92,6 +92,6 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
             _seen = _newest;
         }
 
-        return _seen.Since(before); // Only the reader changes what it has seen.
+        return _seen.Since(before); // Safe outside the lock, because only the reader writes _seen.
     }
 }

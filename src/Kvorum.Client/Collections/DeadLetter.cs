@@ -22,7 +22,9 @@ public sealed class DeadLetter<T>
     /// <summary>Its key in the cluster, under <c>NAME/dead/</c>. Deleting the key discards the item.</summary>
     public Bytes Key => Stored.Key;
 
-    /// <exception cref="KvorumUnreadableValueException">It cannot be deserialized, but can be requeued.</exception>
+    /// <exception cref="KvorumUnreadableValueException">
+    /// The item cannot be deserialized. It can still be requeued.
+    /// </exception>
     public T Value => _failure is null ? _value! : throw _failure; // Without a failure, it was decoded.
 
     /// <summary>The number of its attempts; null if a consumer of release 0.4 made it a dead letter.</summary>

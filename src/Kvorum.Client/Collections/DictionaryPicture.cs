@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A dictionary as it was at one revision. It never changes; the next one shares with it all but what is new.
+/// An immutable snapshot of a dictionary at one revision. Successive snapshots share their unchanged entries.
 /// </summary>
 internal sealed record DictionaryPicture<TValue>(
     long Revision, ImmutableDictionary<string, StoredValue<TValue>> Values,
@@ -17,7 +17,7 @@ internal sealed record DictionaryPicture<TValue>(
     /// <summary>Fires when the cluster that <see cref="Revision"/> belongs to was restored or replaced.</summary>
     public CancellationToken Replaced { get; init; }
 
-    /// <summary>What turns an earlier picture into this one, in the order of the revisions.</summary>
+    /// <summary>Returns the changes from an earlier snapshot to this one, in revision order.</summary>
     public List<DictionaryChange<TValue>> Since(DictionaryPicture<TValue> earlier)
     {
         var changes = new List<DictionaryChange<TValue>>();

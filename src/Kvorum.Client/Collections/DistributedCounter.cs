@@ -14,12 +14,11 @@ namespace Kvorum.Client;
 /// </remarks>
 public sealed class DistributedCounter
 {
-    /// <summary>Additions of this object that wait for the cluster; one more is refused.</summary>
+    /// <summary>The maximum number of pending additions on this object. Further ones are refused.</summary>
     private const int WaitingMax = 100_000;
 
     /// <summary>
-    /// How often others may come first before an addition is given up: with pauses, about 10 s in which none got
-    /// through.
+    /// The number of write conflicts after which a batch of additions fails. With back-off, they take about 10 s.
     /// </summary>
     private const int TriesMax = 1_000;
 
@@ -31,7 +30,9 @@ public sealed class DistributedCounter
     private List<Addition> _waiting = [];
     private bool _isAdding;
 
-    /// <summary>The number as it was written or found last, to try with; only who adds looks at it.</summary>
+    /// <summary>
+    /// The last known total, which the next compare-and-swap expects. Only the running batch accesses it.
+    /// </summary>
     private Reading _last = new(0, 0);
 
     /// <param name="key">The key that stores the total.</param>
@@ -90,7 +91,7 @@ public sealed class DistributedCounter
         return ToReading(result.Steps[0].Item).Number;
     }
 
-    /// <summary>Adds what waits, and what comes meanwhile, until nothing does.</summary>
+    /// <summary>Commits the pending additions in batches until none is left.</summary>
     private async Task AddWaitingAsync()
     {
         while (true)
@@ -112,7 +113,7 @@ public sealed class DistributedCounter
             {
                 await AddAsync(additions).ConfigureAwait(false);
             }
-#pragma warning disable CA1031 // Whatever it is, it is for those who wait.
+#pragma warning disable CA1031 // Every exception is passed to the waiting callers.
             catch (Exception e)
 #pragma warning restore CA1031
             {
@@ -143,7 +144,7 @@ public sealed class DistributedCounter
             }
 
             _last = ToReading(result.Steps[0].Item);
-            if (tries > 0) // The first try only showed how old our number was.
+            if (tries > 0) // No back-off at first, because the cached total may simply have been stale.
             {
                 var pause = TimeSpan.FromMilliseconds(
                     Random.Shared.NextDouble() * Math.Min(PauseMillisecondsMax, 2 * tries));
@@ -170,24 +171,26 @@ public sealed class DistributedCounter
                 $"Key {_key}: expected a 64-bit integer, found '{found.Text}'.");
     }
 
-    /// <param name="Revision">That wrote it; 0 when there is no key.</param>
-    /// <param name="Stored">The number as the key spells it.</param>
+    /// <param name="Revision">The key's mod revision; 0 if it does not exist.</param>
+    /// <param name="Stored">The key's exact value.</param>
     private readonly record struct Reading(long Number, long Revision, Bytes Stored = default)
     {
-        /// <summary>The revision alone would not do: after a restore it can recur with another number.</summary>
+        /// <summary>
+        /// Conditions that the key is unchanged. They include the value, because a revision can recur after a restore.
+        /// </summary>
         public Condition[] IsUnchanged(Bytes key) => Revision == 0
             ? [Condition.Missing(key)]
             : [Condition.ModRevision(key, Revision), Condition.Value(key, Stored)];
     }
 
-    /// <summary>One call, until the cluster has answered.</summary>
+    /// <summary>One pending addition.</summary>
     private sealed class Addition(long delta)
     {
         private long? _sum;
 
         public TaskCompletionSource<long> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        /// <summary>Leaves the sum as it is when it would not fit.</summary>
+        /// <summary>Adds the delta to the running sum, unless that would overflow.</summary>
         public void AddTo(ref long sum)
         {
             var next = (Int128)sum + delta;

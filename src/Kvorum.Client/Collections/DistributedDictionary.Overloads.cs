@@ -3,7 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <content>The token as the next argument, or as <c>cancellationToken</c>.</content>
+/// <content>Overloads that take the cancellation token positionally, or as <c>cancellationToken</c>.</content>
 [SuppressMessage("ApiDesign", "RS0027", Justification = "A call that fits both means the one without 'in'.")]
 public sealed partial class DistributedDictionary<TValue>
 {

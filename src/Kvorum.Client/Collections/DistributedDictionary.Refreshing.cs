@@ -1,6 +1,6 @@
 namespace Kvorum.Client;
 
-/// <content>How fresh the copy is when it is read.</content>
+/// <content>Refreshes the local copy according to the refresh policy.</content>
 public sealed partial class DistributedDictionary<TValue>
 {
     /// <summary>
@@ -27,12 +27,12 @@ public sealed partial class DistributedDictionary<TValue>
         }
     }
 
-    /// <summary>The picture to read from, after what the policy demands.</summary>
+    /// <summary>Returns the snapshot to read from, after a refresh if the policy requires one.</summary>
     private DictionaryPicture<TValue> Fresh()
     {
         if (_policy.Kind is RefreshKind.Always or RefreshKind.AtMostEvery && Volatile.Read(ref _isDisposed) == 0)
         {
-            // On a thread of the pool, because a caller's own context may be waiting for this very call.
+            // Run on the thread pool, to avoid a deadlock with the caller's synchronization context.
             Task.Run(() => Follows ? CatchUpAsync(CancellationToken.None) : RefreshIfDueAsync())
                 .GetAwaiter().GetResult();
         }
@@ -50,7 +50,7 @@ public sealed partial class DistributedDictionary<TValue>
         await _refreshing.WaitAsync().ConfigureAwait(false);
         try
         {
-            if (IsDue()) // Another reader may have done it meanwhile.
+            if (IsDue()) // Another reader may have refreshed meanwhile.
             {
                 await RefreshOnceAsync(CancellationToken.None).ConfigureAwait(false);
             }
@@ -65,7 +65,7 @@ public sealed partial class DistributedDictionary<TValue>
         _client.Options.Time.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= _policy.Interval
         || Volatile.Read(ref _mustShow) > Revision || _copy.Picture.Replaced.IsCancellationRequested;
 
-    /// <summary>Follows for as long as it takes to come up to the cluster; one caller at a time.</summary>
+    /// <summary>Watches the cluster only until the local copy has caught up. Calls must not overlap.</summary>
     private async Task RefreshOnceAsync(CancellationToken cancel)
     {
         var (began, mustShow) = (_client.Options.Time.GetTimestamp(), Volatile.Read(ref _mustShow));
@@ -81,7 +81,8 @@ public sealed partial class DistributedDictionary<TValue>
             await following.ConfigureAwait(false);
         }
 
-        Interlocked.CompareExchange(ref _mustShow, 0, mustShow); // It is shown, or a restore has undone it.
+        // This dictionary's last write is now visible, unless a restore has undone it.
+        Interlocked.CompareExchange(ref _mustShow, 0, mustShow);
         Volatile.Write(ref _refreshedAt, began);
     }
 
@@ -98,8 +99,12 @@ public sealed partial class DistributedDictionary<TValue>
         }
     }
 
-    /// <summary>Own writes show in the own copy, unless it is frozen.</summary>
-    /// <param name="isTold">The write changed this dictionary for sure.</param>
+    /// <summary>
+    /// Ensures that this dictionary's reads see its write at the given revision, unless the copy is frozen.
+    /// </summary>
+    /// <param name="isTold">
+    /// Whether the write certainly changed this dictionary, so that the watch delivers an event.
+    /// </param>
     private async Task ShowAsync(long revision, bool isTold, CancellationToken cancel)
     {
         if (Follows)
@@ -108,7 +113,7 @@ public sealed partial class DistributedDictionary<TValue>
                 .ConfigureAwait(false);
             if (!isShown)
             {
-                _client.Logger.WriteNotShown(Name, revision); // It is written all the same: no reason to fail.
+                _client.Logger.WriteNotShown(Name, revision); // The write succeeded, so do not fail.
             }
         }
         else if (_policy.Kind is RefreshKind.AtMostEvery)

@@ -3,13 +3,13 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <content>Writes, and reads that ask the cluster.</content>
+/// <content>Writes, and reads that bypass the local copy.</content>
 public sealed partial class DistributedDictionary<TValue>
 {
-    /// <summary>How often <see cref="UpdateAsync"/> tries to be faster than the others.</summary>
+    /// <summary>The maximum number of compare-and-swap attempts of <see cref="UpdateAsync"/>.</summary>
     private const int UpdatesMax = 100;
 
-    /// <summary>The longest pause between two tries of an update, in milliseconds; chance draws each.</summary>
+    /// <summary>The upper bound of the random back-off between update attempts, in milliseconds.</summary>
     private const int UpdatePauseMsMax = 64;
 
     /// <summary>
@@ -97,7 +97,7 @@ public sealed partial class DistributedDictionary<TValue>
                 return value;
             }
 
-            // A retry may be answered without what a first try had read, if that was large.
+            // The response to a retry omits a large value that the first attempt read, so read it again.
             found = done.Steps.Count > 0
                 ? done.Steps[0].Item
                 : await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);
@@ -188,7 +188,7 @@ public sealed partial class DistributedDictionary<TValue>
     /// <summary>Removes a key as part of a transaction.</summary>
     public Step RemoveStep(string key) => Step.Delete(_codec.KeyOf(key));
 
-    /// <summary>The key in the cluster, for a call that goes there.</summary>
+    /// <summary>Returns the full key in the cluster, and throws if the dictionary is disposed.</summary>
     private Bytes At(string key)
     {
         ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);

@@ -1,19 +1,19 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Finds the <see cref="ItemState.Held"/> items whose consumer is gone. No key changes when its lease ends, so the
-/// lease must be asked for. Thread-safe.
+/// Finds the <see cref="ItemState.Held"/> items whose consumer is gone. No key changes when such a consumer's lease
+/// ends, so the lease must be polled. Thread-safe.
 /// </summary>
 internal sealed class HeldItems(KvorumClient client)
 {
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>By lease, for the items of the last call: when it was first seen or asked for; null if ended.</summary>
+    /// <summary>When each lease of the previous call was first seen or last polled; null if it has ended.</summary>
     private Dictionary<long, long?> _leases = [];
 
-    /// <param name="hasOthers">Other items are free, so these can wait.</param>
-    /// <returns>The items, and when to ask again.</returns>
+    /// <param name="hasOthers">Whether other items are available, in which case leases are polled less often.</param>
+    /// <returns>The abandoned items, and the delay until the next check.</returns>
     public async Task<(List<KeyValue> Items, TimeSpan? Wait)> FindAbandonedAsync(
         KeyValue[] held, bool hasOthers, CancellationToken cancel)
     {

@@ -3,17 +3,17 @@ using System.Globalization;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A key of its own for each item, so that nobody who appends waits for anybody else. The order is that in which the
-/// keys were created; those of one call have one revision, and count up.
+/// Gives each list item a unique key, so that concurrent appends never conflict. Items are ordered by create revision,
+/// and those of one append by an index at the end of the key.
 /// </summary>
 internal static class ItemKeys
 {
-    /// <summary>What one transaction may write.</summary>
+    /// <summary>The maximum number of items in one transaction.</summary>
     public const int AppendMax = 128;
 
     private const int IndexDigits = 4;
 
-    /// <exception cref="ArgumentOutOfRangeException">More items than one transaction takes, or none.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">There are no items, or too many for one transaction.</exception>
     public static Transaction Append(string prefix, IReadOnlyList<Bytes> values)
     {
         ArgumentOutOfRangeException.ThrowIfZero(values.Count, "items");
@@ -23,7 +23,7 @@ internal static class ItemKeys
             Step.Put(string.Create(CultureInfo.InvariantCulture, $"{prefix}{unique}{index:x4}"), value))]);
     }
 
-    /// <summary>Where a key stands; one that somebody else made is the first of its revision.</summary>
+    /// <summary>Returns an item's position. A key that does not end with an index gets index 0.</summary>
     public static ListPosition PositionOf(KeyValue item)
     {
         var key = item.Key.Span;

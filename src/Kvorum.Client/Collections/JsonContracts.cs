@@ -10,10 +10,11 @@ internal static class JsonContracts
     /// <returns>The same contract if it cannot be extended.</returns>
     public static JsonTypeInfo<T> Extend<T>(JsonTypeInfo<T> given, Action<JsonSerializerOptions>? configure)
     {
-        // Metadata that the caller built or changed by hand is not what its options would create again.
+        // Keep a contract that the caller built or modified by hand, because its options would not recreate it.
         return given.Options.TypeInfoResolver is { } resolver
             && Try(() => given.Options.GetTypeInfo(typeof(T))) == given
-            ? Try(() => Create(hasFields: true)) ?? Try(() => Create(hasFields: false)) ?? given // Names may clash.
+            // A field's name may clash.
+            ? Try(() => Create(hasFields: true)) ?? Try(() => Create(hasFields: false)) ?? given
             : given;
 
         JsonTypeInfo<T> Create(bool hasFields)
@@ -33,7 +34,7 @@ internal static class JsonContracts
         }
     }
 
-    /// <returns>Null if the function throws, as the code of a caller's type may.</returns>
+    /// <returns>Null if the function throws, which the code of a user's type may do.</returns>
     public static T? Try<T>(Func<T?> function)
         where T : class
     {
@@ -57,20 +58,22 @@ internal static class JsonContracts
             }
             catch (Exception e) when (e is not InvalidOperationException)
             {
-                // Only a context that was generated just for writing throws that one. It has nothing to extend.
+                // Ignore these. InvalidOperationException escapes, because it means a serialization-only context, which
+                // cannot be extended.
             }
         }
 
         foreach (var field in JsonMembers.AddedTo(type, given))
         {
-            field.IsRequired = false; // Releases up to 0.3 did not store it.
+            field.IsRequired = false; // Releases up to 0.3 did not store fields.
             if (Try(() => given.GetTypeInfo(field.PropertyType)) is null)
             {
                 type.Properties.Remove(field);
             }
             else if (field.Set is { } set && JsonMembers.IsMarked(type, field))
             {
-                // Release 0.4 stored it. The default, as in a set's member, must not replace the initial value.
+                // Release 0.4 stored fields that are marked as not serialized. A default value, as set members have
+                // there, must not overwrite the field's initial value.
                 var none = JsonMembers.DefaultOf(field.PropertyType);
                 field.Set = (target, value) => set(target, Equals(value, none) ? field.Get?.Invoke(target) : value);
             }
@@ -79,7 +82,10 @@ internal static class JsonContracts
         type.Properties.ToList().ForEach(PrivateSetters.AddTo);
     }
 
-    /// <summary>Writes a type without its fields if their names are taken, and it turns up as an object.</summary>
+    /// <summary>
+    /// Serializes a value that is declared as <c>object</c> without its fields, if their names clash with other
+    /// members.
+    /// </summary>
     private sealed class NameClashConverter(JsonSerializerOptions given) : WritingConverter<object>(
         (writer, value) => JsonSerializer.Serialize(writer, value, given.GetTypeInfo(value.GetType())))
     {

@@ -31,7 +31,9 @@ public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
 
     internal ExactJson<TValue> Json { get; }
 
-    /// <exception cref="ArgumentException">The value would come back changed; the message says where.</exception>
+    /// <exception cref="ArgumentException">
+    /// The value would not survive a round trip. The message says which part.
+    /// </exception>
     public Bytes Serialize(TValue value) => Json.Write(value);
 
     public TValue Deserialize(Bytes bytes) =>

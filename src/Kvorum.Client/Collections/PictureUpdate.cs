@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Kvorum.Client;
 
-/// <summary>Makes the next picture of a dictionary, and keeps account of what changed on the way.</summary>
+/// <summary>Builds a dictionary's next snapshot, and records the changes that lead to it.</summary>
 internal sealed class PictureUpdate<TValue>(DictionaryPicture<TValue> before, DictionaryCodec<TValue> codec)
     where TValue : notnull
 {
@@ -11,7 +11,7 @@ internal sealed class PictureUpdate<TValue>(DictionaryPicture<TValue> before, Di
 
     public List<DictionaryChange<TValue>> Changes { get; } = [];
 
-    /// <summary>What was found unreadable by this update.</summary>
+    /// <summary>The values that this update could not deserialize.</summary>
     public List<UnreadableValue> Problems { get; } = [];
 
     public void Put(KeyValue found)
@@ -57,7 +57,9 @@ internal sealed class PictureUpdate<TValue>(DictionaryPicture<TValue> before, Di
         }
     }
 
-    /// <summary>Nobody asks how the first picture came about, and it may be large.</summary>
+    /// <summary>
+    /// Records a change, except during a full load, whose changes are not needed and may be numerous.
+    /// </summary>
     private void Tell(DictionaryChange<TValue> change)
     {
         if (before.Revision > 0)

@@ -4,10 +4,15 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Calls a non-public setter only where a read without it does not restore the value.</summary>
+/// <summary>
+/// Deserializes with non-public setters, but calls one only if its value is not restored without the call.
+/// </summary>
 internal static class PrivateSetters
 {
-    /// <summary>Whether the running read makes a call, given a test of its result. Without it, all are made.</summary>
+    /// <summary>
+    /// Decides whether the current read calls a setter, given a check for whether its value was restored. If null, all
+    /// setters are called.
+    /// </summary>
     [ThreadStatic]
     private static Func<Func<bool>, bool>? _isNeeded;
 
@@ -27,7 +32,7 @@ internal static class PrivateSetters
 
     public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
     {
-        // Calls are known by their order, which is the same in every pass.
+        // Setter calls are identified by their position in the call order, which is the same in every pass.
         var (outer, calls, needed) = (_isNeeded, new List<Func<bool>>(), new HashSet<int>());
         _isNeeded = isRestored =>
         {
@@ -50,7 +55,7 @@ internal static class PrivateSetters
         }
         catch (Exception) when (calls.Count > 0)
         {
-            _isNeeded = null; // The type's own code may depend on a skipped value.
+            _isNeeded = null; // Retry with all setters: the type's own code may depend on a skipped value.
             return JsonSerializer.Deserialize(json, type);
         }
         finally

@@ -4,50 +4,61 @@ using System.Text;
 
 namespace Kvorum.Client;
 
-/// <summary>What an item's id says about it. The value is the id's twelfth digit.</summary>
+/// <summary>The state of a queue item, stored as the twelfth digit of its id.</summary>
 internal enum ItemState
 {
-    /// <summary>As it was enqueued. Ids that other code chose, such as the random ones of 0.4, say no more.</summary>
+    /// <summary>
+    /// The item has its original key. Ids in other formats, such as release 0.4's random ones, also have this state.
+    /// </summary>
     Enqueued = 0,
 
-    /// <summary>Reserved without a key under <c>taken/</c>, for as long as a lease exists.</summary>
+    /// <summary>
+    /// The item is reserved while the lease in its id exists, without a marker key under <c>taken/</c>.
+    /// </summary>
     Held = 1,
 
-    /// <summary>Failed, and waits for its next attempt.</summary>
+    /// <summary>The item has failed, and is waiting for its next attempt.</summary>
     Retry = 2,
 
     Dead = 3,
 }
 
 /// <summary>
-/// The last 36 hexadecimal digits of an item's key (docs/formats.md). They have one length, so that an item changes its
-/// state by moving to another key, which no quota refuses.
+/// A queue item's id: the last 36 hexadecimal digits of its key (docs/formats.md). An item changes state by moving to
+/// another key. All ids have the same length, so no quota refuses such a move.
 /// </summary>
 /// <param name="Order">
-/// The lease of a held item; otherwise a time in its high bits, and random low bits.
-/// For an item that returned to the front, the revision at which it was taken.
+/// The sort key: the lease id for a held item, the revision at which it was taken for an item that returned to the
+/// front, and otherwise a time followed by random bits.
 /// </param>
-/// <param name="Attempts">Those that began before the key was created, including that of a held item.</param>
-/// <param name="IsTimed">The delay ends at <see cref="Time"/>, and not with a key under <c>taken/</c>.</param>
+/// <param name="Attempts">
+/// The attempts that began before this key was created, including a held item's current one.
+/// </param>
+/// <param name="IsTimed">
+/// Whether the retry delay ends at <see cref="Time"/>, rather than when a marker under <c>taken/</c> expires.
+/// </param>
 internal readonly record struct QueueId(ItemState State, long Order, long Attempts, bool IsTimed = false)
 {
     public const int Length = 36;
 
-    /// <summary>An enqueued item's id has room for no higher stamp.</summary>
+    /// <summary>The highest timestamp that fits an enqueued item's id.</summary>
     public const long StampMax = (1L << 48) - 1;
 
     private const string Zeros = "00000000000";
 
-    /// <summary>The 4 is that of a random UUID, by which <c>kvorum undo</c> of every release knows an item.</summary>
+    /// <summary>
+    /// The prefix of timestamped ids. The 4 mimics a UUID's version digit, by which every release of <c>kvorum undo</c>
+    /// recognizes a queue item.
+    /// </summary>
     private const string Stamped = Zeros + "04";
 
     private const int RandomBits = 20;
     private const long AttemptsMax = 0xffffff;
 
-    /// <summary>When the delay ends or the item died, by the clock of the consumer that wrote it.</summary>
+    /// <summary>When the retry delay ends or the item became a dead letter, by the writing consumer's clock.</summary>
     public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds(Order >>> RandomBits);
 
-    /// <summary>Unless somebody has it, the item is ahead of those that wait, as it was when it was taken.</summary>
+    /// <summary>Whether the item, once it is available, keeps its position ahead of the waiting items.</summary>
     public bool IsAtFront => this is { State: ItemState.Retry, Order: <= StampMax }
         or { State: ItemState.Held, Attempts: < QueueWriter.AttemptsInPlace };
 
@@ -55,7 +66,7 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
         state, (time.ToUnixTimeMilliseconds() << RandomBits) + RandomNumberGenerator.GetInt32(1 << RandomBits),
         attempts, isTimed);
 
-    /// <summary>In tenths of a millisecond since 1970.</summary>
+    /// <summary>Converts a time to a timestamp, in tenths of a millisecond since 1970.</summary>
     public static long StampAt(DateTimeOffset time) =>
         Math.Clamp((time - DateTimeOffset.UnixEpoch).Ticks / (TimeSpan.TicksPerMillisecond / 10), 0, StampMax);
 
@@ -66,17 +77,17 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
             ? new((ItemState)(id[11] - '0'), order, attempts, id[^1] == '1')
             : default;
 
-    /// <summary>Null if the dead letter's id does not say, as those of release 0.4.</summary>
+    /// <summary>Returns a dead letter's number of attempts; null if its id lacks it, as in release 0.4.</summary>
     public static long? DeadAttemptsOf(ReadOnlySpan<byte> key) =>
         Of(key) is { State: ItemState.Dead } id ? id.Attempts : null;
 
-    /// <summary>What all ids of a state start with.</summary>
+    /// <summary>The common prefix of all ids with this state.</summary>
     public static string First(ItemState state) => $"{Zeros}{(int)state}";
 
-    /// <summary>What the ids of items with this stamp start with.</summary>
+    /// <summary>The common prefix of all ids with this timestamp.</summary>
     public static string First(long stamp) => string.Create(CultureInfo.InvariantCulture, $"{Stamped}{stamp:x12}");
 
-    /// <summary>The ids of one enqueue, without the index in their last four digits.</summary>
+    /// <summary>Generates the random id prefix for one enqueue call. Each item appends its four-digit index.</summary>
     public static string Draw(long stamp) => string.Create(
         CultureInfo.InvariantCulture, $"{First(stamp)}{RandomNumberGenerator.GetInt32(1 << 28):x7}");
 

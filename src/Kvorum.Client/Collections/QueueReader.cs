@@ -1,17 +1,19 @@
 namespace Kvorum.Client;
 
-/// <summary>The first items of a queue that nobody has, without their values.</summary>
-/// <param name="Revision">No change after it is known.</param>
-/// <param name="Wait">After this long an item may be free without any change of a key; null if none can.</param>
+/// <summary>The first available items of a queue, without their values.</summary>
+/// <param name="Revision">The revision up to which the result reflects all changes.</param>
+/// <param name="Wait">
+/// The time after which an item may become available without any key changing; null if none can.
+/// </param>
 internal sealed record QueueFront(KeyValue[] Items, long Revision, TimeSpan? Wait);
 
 /// <summary>Finds the front of a queue by reading the first keys of each of its ranges. Thread-safe.</summary>
 internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 {
-    /// <summary>Items that one transaction tries: the levels that it may have.</summary>
+    /// <summary>How many items one transaction tries to take, which equals the maximum nesting depth.</summary>
     public const int FrontMax = 16;
 
-    /// <summary>Leaves room for the items that other consumers have taken.</summary>
+    /// <summary>The keys per page, with a margin for items that other consumers have taken.</summary>
     private const int PageKeys = 64;
 
     private static readonly ListOptions KeysOnly = new() { IsKeysOnly = true, SkipsCount = true };
@@ -19,12 +21,14 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     private readonly UnorderedItems _unordered = new(client, keys);
     private readonly HeldItems _held = new(client);
 
-    /// <param name="unmovable">Items that go behind the others without moving.</param>
-    /// <param name="isLeftOut">For one of those items.</param>
+    /// <param name="unmovable">
+    /// Items that could not be moved to a new key, and are ordered by their mod revision instead.
+    /// </param>
+    /// <param name="isLeftOut">Selects the unmovable items to omit.</param>
     public async Task<QueueFront> ReadAsync(
         IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancel)
     {
-        // At the same time, because the older the answer, the more of its items others have taken.
+        // Read concurrently, because the older a response is, the more of its items other consumers have taken.
         var (first, second) = (ReadEnqueuedAsync(unmovable, cancel), ReadScheduledAsync(unmovable, cancel));
         await Task.WhenAll(first, second).ConfigureAwait(false);
         var (enqueued, scheduled) = (await first.ConfigureAwait(false), await second.ConfigureAwait(false));
@@ -33,7 +37,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
             [.. byState[true]], hasOthers: enqueued.Items.Length > 0 || byState[false].Any(), cancel)
             .ConfigureAwait(false);
 
-        // An item's place is the revision at which it joined the queue, which a failed item does again.
+        // Order items by the revision at which they joined the queue. A failed item joins it anew.
         var moving = enqueued.Items.Where(item => !unmovable.Contains(item.Key)).ToArray();
         var places = byState[false].Concat(held.Items).Where(item => !unmovable.Contains(item.Key))
             .Select(item => (Item: item, Place: QueueId.Of(item.Key.Span).IsAtFront ? 0 : item.CreateRevision))
@@ -45,7 +49,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         var rival = places.Count == 0 ? long.MaxValue : places.Min(one => one.Place);
         var unordered = await _unordered.ReadAsync(rival, unmovable, cancel).ConfigureAwait(false);
 
-        // A later item could pass one that the first read was too early for.
+        // Ignore items created after the first read, because they could overtake one that it missed.
         places.AddRange(unordered.Places.Where(one => one.Item.CreateRevision <= enqueued.Revision));
         return new QueueFront(
             [
@@ -115,7 +119,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
                 var (id, isMarked) = (QueueId.Of(item.Key.Span), marked.Contains(keys.MarkerOf(item.Key)));
                 var left = id.State is ItemState.Retry ? id.Time - client.Time.GetUtcNow() : TimeSpan.Zero;
 
-                // No delay is that long: the clock that wrote it is ahead.
+                // Ignore an implausibly long delay, which means that the writer's clock is ahead.
                 var isEarly = id.IsTimed && left > TimeSpan.Zero && left <= 2 * QueueWriter.DelayMax;
                 isDelayed = isEarly || (isMarked && id.State is ItemState.Retry && item.Version == 1);
                 wait ??= isEarly ? left : null;
@@ -128,7 +132,7 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 
             if (isDelayed || due >= FrontMax || !page.HasMore)
             {
-                return new QueueFront([.. found], revision, wait); // What follows a delayed item is due later.
+                return new QueueFront([.. found], revision, wait); // Items after a delayed one are due even later.
             }
 
             range = range with { From = next };

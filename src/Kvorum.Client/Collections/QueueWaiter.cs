@@ -1,24 +1,28 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// The waits of one idle call. It has one watcher and stores nothing. A node ends that watch when it is this call's
-/// turn. etcd and releases up to 0.4 send every change instead: once the call has lost a race, it then gives the others
-/// a random head start, and does not look for an item that it sees them take meanwhile.
+/// Makes one idle consumer wait for an item, with a single watch and no stored keys. A node ends that watch when it is
+/// this consumer's turn. etcd and releases up to 0.4 send every change instead. There, a consumer that has lost a race
+/// backs off randomly, and ignores items that others take meanwhile.
 /// </summary>
 internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
 {
     public static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The last look may not have reached every delay that ends by the clock.</summary>
+    /// <summary>
+    /// The maximum wait before the queue is read again, because the last read may have missed a timed delay.
+    /// </summary>
     public static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>Between two looks of a consumer that a quota allows no watcher.</summary>
+    /// <summary>The polling interval of a consumer whose quota allows no watcher.</summary>
     private static readonly TimeSpan PollPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>The call saw a free item. If it waits again, another consumer got that.</summary>
+    /// <summary>
+    /// Whether this consumer has seen an available item. If it waits again, it has lost the race for that item.
+    /// </summary>
     private bool _hasRaced;
 
-    /// <summary>Completes when the queue is worth another look.</summary>
+    /// <summary>Completes when the queue should be read again.</summary>
     public async Task WaitAsync(QueueFront front, CancellationToken cancel)
     {
         using var timeout = new CancellationTokenSource(front.Wait < WaitMax ? front.Wait.Value : WaitMax, client.Time);

@@ -1,13 +1,18 @@
 namespace Kvorum.Client;
 
 /// <summary>An item that a consumer has reserved.</summary>
-/// <param name="Place">The marker, or the item itself if it is <see cref="ItemState.Held"/>.</param>
-/// <param name="Item">As the reservation wrote it.</param>
+/// <param name="Place">
+/// The key that represents the reservation: the marker, or the item's own key if it is <see cref="ItemState.Held"/>.
+/// </param>
+/// <param name="Item">The item as of the reservation's write.</param>
 internal sealed record Reservation(LockPlace Place, KeyValue Item, Bytes Marker, long Attempt)
 {
     public bool IsMarked => Place.Key == Marker;
 
-    /// <summary>True while the item is unchanged and no other consumer's, whatever its release.</summary>
+    /// <summary>
+    /// Starts a transaction that requires the item to be unchanged, and not reserved by another consumer of any
+    /// release.
+    /// </summary>
     public Transaction Guard() => new Transaction().If(
         Condition.ModRevision(Item.Key, Item.ModRevision), Condition.ModRevision(Marker, IsMarked ? Place.Token : 0));
 }

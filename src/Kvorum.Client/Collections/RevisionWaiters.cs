@@ -1,6 +1,6 @@
 namespace Kvorum.Client;
 
-/// <summary>Who waits for a copy to come to a revision.</summary>
+/// <summary>Tracks the callers that wait for a dictionary's local copy to reach a revision.</summary>
 internal sealed class RevisionWaiters
 {
     private readonly object _lock = new();
@@ -9,7 +9,7 @@ internal sealed class RevisionWaiters
     private CancellationToken _replaced;
     private bool _hasEnded;
 
-    /// <summary>Completes when the copy is at this revision or a later one; cancelled when it will never be.</summary>
+    /// <summary>Completes when the copy reaches the revision, or is cancelled if the copy stops updating.</summary>
     public Task For(long revision)
     {
         lock (_lock)
@@ -33,7 +33,9 @@ internal sealed class RevisionWaiters
         }
     }
 
-    /// <param name="replaced">The revision's history. Once that has ended, it satisfies nobody.</param>
+    /// <param name="replaced">
+    /// Fires when the cluster is restored or replaced, after which the revision satisfies no waiter.
+    /// </param>
     public void Reached(long revision, CancellationToken replaced = default)
     {
         lock (_lock)

@@ -7,7 +7,7 @@ internal sealed class UnmovableItems(TimeProvider time)
 {
     public const int KeyBytesMax = 1 << 20;
 
-    /// <summary>After the last refusal; then the moves are tried again.</summary>
+    /// <summary>How long after the last refusal the set is cleared, so that the writes are retried.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMinutes(1);
 
     private readonly object _lock = new();
@@ -16,7 +16,7 @@ internal sealed class UnmovableItems(TimeProvider time)
     private long _refusedAt;
     private volatile Exception? _lastError;
 
-    /// <summary>What was given with the key that was added last.</summary>
+    /// <summary>The error that was passed with the most recently added key.</summary>
     public Exception? LastError => _lastError;
 
     public ImmutableHashSet<Bytes> Read()
@@ -40,7 +40,7 @@ internal sealed class UnmovableItems(TimeProvider time)
         }
     }
 
-    /// <returns>False if there is no room.</returns>
+    /// <returns>False if the set is full.</returns>
     public bool TryAdd(Bytes key, Exception? error = null)
     {
         lock (_lock)

@@ -1,23 +1,25 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// The oldest of the items with random ids, which releases up to 0.4 enqueue. Finding them scans all such items, so the
-/// result is kept until it is used up. Thread-safe.
+/// Finds the oldest items with random ids, as releases up to 0.4 enqueue them. That requires a scan of all such items,
+/// so the result is cached until it is consumed. Thread-safe.
 /// </summary>
 internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
 {
-    /// <summary>Keys that one scan returns, beside those of taken items.</summary>
+    /// <summary>The number of keys that one scan returns, not counting taken items.</summary>
     private const int ScanKeysMax = 1_024;
 
-    /// <summary>Two reads for each fill a transaction.</summary>
+    /// <summary>The number of items checked per transaction. Each takes two of its 128 operations.</summary>
     private const int CheckKeysMax = 64;
 
     private static readonly ListOptions KeysOnly = new() { IsKeysOnly = true };
 
     private Scan _scan = new([], 0, default);
 
-    /// <param name="rival">The place of the first item with another kind of id.</param>
-    /// <returns>The first free items, and the place up to which none is missing that has never been taken.</returns>
+    /// <param name="rival">The queue position of the first item whose id is not random.</param>
+    /// <returns>
+    /// The first available items, and the position up to which all items that were never taken are known.
+    /// </returns>
     public async Task<(List<(KeyValue Item, long Place)> Places, long KnownTo)> ReadAsync(
         long rival, IReadOnlySet<Bytes> skipped, CancellationToken cancel)
     {
@@ -54,17 +56,21 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         return Result(items.Where(item => !marked.ContainsKey(keys.MarkerOf(item.Key))), knownTo);
     }
 
-    /// <summary>An item keeps its place for two attempts.</summary>
+    /// <summary>
+    /// An item's position: its create revision for the first two attempts, and its mod revision afterwards.
+    /// </summary>
     private static long PlaceOf(KeyValue item) =>
         item.Version > QueueWriter.AttemptsInPlace ? item.ModRevision : item.CreateRevision;
 
-    /// <summary>Release 0.4 writes the marker again when an attempt fails.</summary>
+    /// <summary>
+    /// Whether a marker represents a retry delay. Release 0.4 rewrites the marker when an attempt fails.
+    /// </summary>
     private static bool IsDelay(KeyValue? marker) => marker is { Version: > 1 };
 
     private static (List<(KeyValue, long)>, long) Result(IEnumerable<KeyValue> free, long knownTo) =>
         ([.. free.OrderBy(PlaceOf).Take(QueueReader.FrontMax).Select(item => (item, PlaceOf(item)))], knownTo);
 
-    /// <returns>The first free items, and the keys that are worth another look.</returns>
+    /// <returns>The first available items, and the keys that should stay cached.</returns>
     private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(Bytes[] known, CancellationToken cancel)
     {
         var (free, kept, at) = (new List<KeyValue>(), new List<Bytes>(), 0);

@@ -1,6 +1,8 @@
 namespace Kvorum.Client;
 
-/// <summary>What stands in the place of a value that could not be read. Its bytes and its stack are not kept.</summary>
+/// <summary>
+/// A placeholder for a value that could not be deserialized. It retains neither the bytes nor the exception.
+/// </summary>
 internal sealed record UnreadableValue(Bytes Key, long Revision, string Problem)
 {
     public KvorumUnreadableValueException ToException(Exception? inner = null) => new(

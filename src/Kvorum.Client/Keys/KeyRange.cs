@@ -25,7 +25,7 @@ public readonly record struct KeyRange(Bytes From, Bytes End)
     public static KeyRange Between(Bytes from, Bytes end) => new(from, end);
 
     /// <summary>
-    /// The first key behind all that begin so: the prefix with its last byte that can rise one higher.
+    /// Returns the first key after all keys with the prefix, by incrementing its last byte below 0xFF.
     /// </summary>
     private static Bytes EndOf(Bytes prefix)
     {
@@ -39,6 +39,6 @@ public readonly record struct KeyRange(Bytes From, Bytes End)
             }
         }
 
-        return Zero; // Nothing but 0xFF: all that comes after begins so, too.
+        return Zero; // The prefix is all 0xFF bytes, so the range has no upper bound.
     }
 }

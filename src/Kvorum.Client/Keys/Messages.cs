@@ -3,7 +3,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <summary>Between this library's types and etcd's messages.</summary>
+/// <summary>Converts between this library's types and etcd's protobuf messages.</summary>
 internal static class Messages
 {
     public static ByteString ToPb(Bytes bytes) => UnsafeByteOperations.UnsafeWrap(bytes.Memory);

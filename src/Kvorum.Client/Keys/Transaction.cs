@@ -18,7 +18,7 @@ public sealed class Transaction
 {
     internal V3.TxnRequest Message { get; } = new();
 
-    /// <summary>Whichever branch is taken, nothing is written.</summary>
+    /// <summary>Whether both branches consist only of reads.</summary>
     internal bool IsReadOnly => Message.Success.Concat(Message.Failure)
         .All(step => step.RequestCase is V3.RequestOp.RequestOneofCase.RequestRange);
 
@@ -55,7 +55,7 @@ public sealed class Transaction
         return this;
     }
 
-    // C# 12, the default for .NET 8, expands only arrays.
+    // Array overloads for C# 12, the default of .NET 8, which does not support params spans.
 
     /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
     public Transaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
@@ -67,8 +67,8 @@ public sealed class Transaction
     public Transaction Else(params Step[] steps) => Else(new ReadOnlySpan<Step>(steps));
 
     /// <summary>
-    /// The same transaction for as long as a condition holds: otherwise neither branch runs. Then nothing succeeds, and
-    /// the only step, a <see cref="Step.Run"/>, has not succeeded either.
+    /// Returns a copy in which neither branch runs unless the condition holds. If it does not hold, the result has not
+    /// succeeded, and neither has its only step, a <see cref="Step.Run"/>.
     /// </summary>
     internal Transaction OnlyWhile(Condition condition)
     {

@@ -4,17 +4,23 @@ using System.Security.Cryptography;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Ids of leases that are there for one key. Whoever takes the key off its lease can tell by the id that nobody else
-/// needs that lease, and ends it; a lease that a program shares among keys of its own is left alone.
+/// Generates and recognizes the ids of leases that belong to a single key. A client that detaches the key can see from
+/// the id that the lease is now unused, and revoke it. Leases that an application shares among keys are unaffected.
 /// </summary>
 internal static class KeyLease
 {
     private const int DrawnBits = 32;
 
-    /// <summary>The cluster's own leases have 43 bits of the key before these (docs/formats.md, "Commands").</summary>
+    /// <summary>
+    /// The bits of the serial number in a server-generated id, after 43 bits of the key's hash (docs/formats.md,
+    /// "Commands").
+    /// </summary>
     private const int SerialBits = 20;
 
-    /// <summary>31 bits that belong to the key, 32 that chance has drawn; never one of the cluster's own.</summary>
+    /// <summary>
+    /// Returns an id with 31 bits of the key's hash and 32 random bits. It never equals a server-generated id for the
+    /// key.
+    /// </summary>
     public static long Draw(Bytes key)
     {
         var own = OwnIdOf(key);
@@ -22,10 +28,15 @@ internal static class KeyLease
         return (own >> SerialBits << SerialBits) ^ (difference + RandomNumberGenerator.GetInt32(1 << SerialBits));
     }
 
-    /// <summary>The lease was made for this key; wrong for one of two thousand million others.</summary>
+    /// <summary>
+    /// Whether the lease was created for this key. About one in two billion other leases is a false positive.
+    /// </summary>
     public static bool IsOf(Bytes key, long leaseId) => leaseId != 0 && (leaseId ^ OwnIdOf(key)) >> DrawnBits == 0;
 
-    /// <summary>A client made the lease for this key, so the cluster does not end it when the key leaves.</summary>
+    /// <summary>
+    /// Whether a client created the lease for this key, so that the cluster does not revoke it when the key is
+    /// detached.
+    /// </summary>
     public static bool NeedsRevoke(Bytes key, long leaseId) =>
         IsOf(key, leaseId) && (leaseId ^ OwnIdOf(key)) >> SerialBits != 0;
 

@@ -4,16 +4,20 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Looks after a client's leases without the thread pool, on which their timers and renewals otherwise depend. While
-/// there are leases, one thread reports those whose time is over. If renewals are late and the pool has a backlog, a
+/// Protects a client's leases against thread pool starvation, which would delay their timers and renewals. While there
+/// are leases, a dedicated thread signals those that have expired. If renewals are late and the pool has a backlog, a
 /// second thread renews them. Thread-safe.
 /// </summary>
 internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
 {
-    /// <summary>A request has at most 16 bytes, and its response less than 100.</summary>
+    /// <summary>
+    /// The renewals per blocking call. Each request takes at most 16 bytes, and each response less than 100.
+    /// </summary>
     private const int BatchMax = BlockingCall.FrameBytesMax / 32;
 
-    /// <summary>A renewal is due when two thirds of the time to live are left, and late below this share.</summary>
+    /// <summary>
+    /// A renewal counts as late when less than this fraction of the TTL is left. It is normally sent at two thirds.
+    /// </summary>
     private const double LateShare = 0.6;
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
@@ -41,7 +45,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
 
     public void Remove(Lease lease) => _leases.TryRemove(lease, out _);
 
-    /// <summary>Outside the caller's trace, and without keeping the process alive.</summary>
+    /// <summary>Starts a background thread that does not inherit the caller's trace context.</summary>
     private static Thread Start(string name, Action work)
     {
         var thread = new Thread(() => work()) { Name = name, IsBackground = true };
@@ -88,7 +92,9 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
         }
     }
 
-    /// <summary>On a thread of its own, so that the holder's callbacks delay no other lease.</summary>
+    /// <summary>
+    /// Signals the loss of a lease on a new thread, so that the holder's callbacks delay no other lease.
+    /// </summary>
     private void Lose(Lease lease, string reason)
     {
         if (_leases.TryRemove(lease, out _))
@@ -104,7 +110,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
         if (endpoint.Url == KvorumClientOptions.InProcessUrl)
         {
             _failures++;
-            return; // An embedded node needs the same pool.
+            return; // An embedded node depends on the same starved thread pool.
         }
 
         foreach (var batch in late.OrderBy(lease => lease.Left).Chunk(BatchMax))
@@ -122,7 +128,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
             }
             catch (Exception e)
             {
-                problem = e.Message; // Also of the application's TLS callbacks: nothing may escape this thread.
+                problem = e.Message; // No exception may escape this thread, not even from a TLS callback.
             }
 
             if (problem is not null)

@@ -54,15 +54,16 @@ public sealed class DistributedLock
     /// disconnected for longer than the time to live queues again. An outage does not end the wait.
     /// </summary>
     public async Task<HeldLock> AcquireAsync(CancellationToken cancel = default) =>
-        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!; // Null needs an end.
+        // An infinite wait never returns null.
+        (await TryAcquireAsync(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false))!;
 
     /// <summary>
     /// Tries to acquire the lock within <paramref name="wait"/>. Zero acquires it only if it is free.
     /// </summary>
     /// <returns>The held lock, or null on timeout.</returns>
     /// <remarks>
-    /// It ends on time also in an outage, but each request gets at least a second. With zero, the client's timeout
-    /// applies to each request.
+    /// The wait ends on time even during an outage, except that each request gets at least a second. With a zero wait,
+    /// the client's timeout applies to each request.
     /// </remarks>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>

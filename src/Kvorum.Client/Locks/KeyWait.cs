@@ -1,10 +1,12 @@
 namespace Kvorum.Client;
 
-/// <summary>Waiting for one change.</summary>
+/// <summary>Waits for a change in a key range.</summary>
 internal static class KeyWait
 {
-    /// <summary>Completes with the first changes that are meant.</summary>
-    /// <returns>False when changes were compacted before they were told: look again.</returns>
+    /// <summary>Watches a range until a batch of changes matches the predicate.</summary>
+    /// <returns>
+    /// False if changes were compacted before they were delivered. The caller must then read the keys again.
+    /// </returns>
     public static async Task<bool> ForChangeAsync(
         this KvorumClient client, KeyRange range, WatchOptions options, Predicate<KeyChanges> isMeant,
         CancellationToken cancel)

@@ -56,7 +56,7 @@ public sealed class LeaderElection
     public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancel = default)
     {
         var place = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false);
-        return new Leadership(_client, place!); // Null needs an end of patience.
+        return new Leadership(_client, place!); // An infinite wait never returns null.
     }
 
     /// <summary>Returns the current leader.</summary>

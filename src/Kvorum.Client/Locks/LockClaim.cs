@@ -3,17 +3,21 @@ using System.Text.Json;
 
 namespace Kvorum.Client;
 
-/// <summary>What a contender says about itself, for operators (docs/formats.md, "Lock keys").</summary>
+/// <summary>
+/// Builds the JSON that identifies a lock's holder or waiter to operators (docs/formats.md, "Lock keys").
+/// </summary>
 internal static class LockClaim
 {
     private const int TextLengthMax = 64;
 
-    /// <summary>Looked up once, because the account may come from a directory service.</summary>
+    /// <summary>
+    /// The account, host and process. They are cached, because the account lookup may query a directory service.
+    /// </summary>
     private static readonly (string Name, string Text)[] Origin =
     [
         ("account", Known(() => Environment.UserName)),
         ("host", Known(() => Environment.MachineName)),
-        ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)), // A command line may hold secrets.
+        ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)), // Not the command line: it may hold secrets.
     ];
 
     /// <param name="kind">lock, semaphore, reader-writer-lock or election.</param>
@@ -48,7 +52,7 @@ internal static class LockClaim
         }
         catch (Exception e) when (e is SystemException)
         {
-            return ""; // A lock must work without it.
+            return ""; // Locking must work even if the lookup fails.
         }
     }
 }

@@ -3,28 +3,32 @@ using System.Globalization;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The queue behind locks, semaphores and elections, laid out like that of etcd's clients, so that both can stand in
-/// one: everyone puts the key <c>NAME/LEASE</c>, the lease's id in hexadecimal digits, on a lease, and those that were
-/// created first hold.
+/// The queue behind locks, semaphores and elections. Its keys match those of etcd's clients, so both can share a queue.
+/// Each contender puts the key <c>NAME/LEASE</c> (the lease id in hexadecimal) on its lease, and the keys with the
+/// lowest create revisions are the holders.
 /// </summary>
-/// <param name="holdersMax">How many hold at a time.</param>
+/// <param name="holdersMax">The maximum number of simultaneous holders.</param>
 internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, int holdersMax)
 {
     private volatile bool _isClaimRefused;
 
-    /// <summary>Every key of the queue, and whatever else stands below the name.</summary>
+    /// <summary>All keys under the name, which may include keys that are not contenders.</summary>
     public KeyRange Range { get; } = KeyRange.Prefix($"{name}/");
 
-    /// <summary>What is acquired, as spans name it.</summary>
+    /// <summary>The kind of primitive, such as "lock" or "semaphore", as it appears in trace spans.</summary>
     public string Kind { get; init; } = "lock";
 
-    /// <summary>Called with the place ahead when a wait begins.</summary>
+    /// <summary>Called with the key of the preceding contender when a wait begins.</summary>
     public Action<KeyValue>? OnWaiting { get; set; }
 
-    /// <summary>Joins the queue and waits until few enough are before.</summary>
-    /// <param name="value">What a candidate publishes; null for a lock, whose value describes its contender.</param>
-    /// <param name="wait">How long at most; zero looks once, <see cref="Timeout.InfiniteTimeSpan"/> has no end.</param>
-    /// <returns>Null when it was not one's turn by then. Who gets none, or an exception, has left the queue.</returns>
+    /// <summary>Joins the queue, and waits until this contender is a holder.</summary>
+    /// <param name="value">
+    /// The value that an election candidate publishes; null for a lock, which stores a <see cref="LockClaim"/>.
+    /// </param>
+    /// <param name="wait">
+    /// The maximum wait. Zero checks once, and <see cref="Timeout.InfiniteTimeSpan"/> has no limit.
+    /// </param>
+    /// <returns>Null on timeout. After a timeout or an exception, the contender has left the queue.</returns>
     public async Task<LockPlace?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancel)
     {
         using var limit = new WaitLimit(wait, client.Options);
@@ -40,7 +44,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         catch (KvorumUnavailableException e) when (
             e.IsOutage && client.Options.WaitsThroughOutages && waiting?.Left > TimeSpan.Zero)
         {
-            // The lock was held, and only the last look got no response in its short time.
+            // The lock was known to be held, and only the final check timed out, so report an ordinary timeout.
             span?.SetOutcome(isAcquired: false);
             return null;
         }
@@ -71,8 +75,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     }
 
     /// <summary>
-    /// Places from one end of the queue, as many as the options' limit says. Passes over keys below the name that are
-    /// no places: somebody's data must not hold a lock for ever.
+    /// Lists contenders from one end of the queue, until the options' limit is reached. Other keys under the name are
+    /// skipped, so that unrelated data cannot block the lock forever.
     /// </summary>
     public async Task<(IReadOnlyList<KeyValue> Places, long Revision)> ListAsync(
         ListOptions options, CancellationToken cancel)
@@ -118,7 +122,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             if (places.Count == 0 || places[0].Key != key || lease.IsReplaced)
             {
                 lease.Lose($"the key {key} was deleted or restored");
-                throw new OperationCanceledException(cancel); // The end of the lease: a new one, and a new place.
+                throw new OperationCanceledException(cancel); // LeasedWork then retries with a new lease and key.
             }
 
             var before = places.Skip(1).Take(holdersMax).Select(item => item.Key).ToHashSet();
@@ -140,7 +144,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     }
 
     /// <summary>
-    /// A candidate describes itself beside <c>NAME/</c>: etcd's clients take every key under it for a candidate.
+    /// Puts the contender's key. An election candidate stores its <see cref="LockClaim"/> outside <c>NAME/</c>, because
+    /// etcd's clients treat every key there as a candidate.
     /// </summary>
     /// <returns>The revision that created the key.</returns>
     private async Task<long> EnterAsync(Lease lease, Bytes key, Bytes? value, WaitLimit limit, CancellationToken cancel)
@@ -165,11 +170,11 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         return await client.PutAsync(key, value ?? claim, options, cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Completes when one of these keys is deleted, or patience is over.</summary>
+    /// <summary>Completes when one of the keys is deleted or the wait times out.</summary>
     private async Task WaitForDeleteAsync(
         HashSet<Bytes> before, long fromRevision, CancellationToken patience, CancellationToken cancel)
     {
-        // One key can be watched alone, so that a release wakes one waiter only.
+        // Watch a single predecessor if possible, so that a release wakes only one waiter.
         var range = before.Count == 1 ? KeyRange.Of(before.First()) : Range;
         var options = new WatchOptions { FromRevision = fromRevision, SkipsPuts = true };
         using var either = CancellationTokenSource.CreateLinkedTokenSource(patience, cancel);
@@ -181,12 +186,12 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         }
         catch (OperationCanceledException) when (patience.IsCancellationRequested && !cancel.IsCancellationRequested)
         {
-            // One last look.
+            // The wait has timed out, and the caller checks the queue one last time.
         }
     }
 }
 
-/// <summary>A key on a lease that gives its owner a right for as long as it exists.</summary>
+/// <summary>The key and lease that represent ownership of a lock, semaphore slot, leadership or queue item.</summary>
 /// <param name="Token">The revision that created the key.</param>
-/// <param name="SeenRevision">The key was there at this revision.</param>
+/// <param name="SeenRevision">A revision at which the key is known to have existed.</param>
 internal sealed record LockPlace(Lease Lease, Bytes Key, long Token, long SeenRevision);

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Kvorum.Client;
 
-/// <summary>The span of a wait for a lock, in the caller's trace. Like a call's, it holds no keys.</summary>
+/// <summary>Creates the trace span for acquiring a lock. Like the span of a call, it contains no keys.</summary>
 internal static class LockSpans
 {
     private static readonly ActivitySource Source = new("Kvorum.Client");

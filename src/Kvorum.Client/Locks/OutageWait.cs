@@ -1,13 +1,15 @@
 namespace Kvorum.Client;
 
-/// <summary>Lets a call that waits for an item, a lock or a change also wait for the cluster.</summary>
+/// <summary>Keeps a wait for an item, lock or change going while the cluster is unavailable.</summary>
 internal static class OutageWait
 {
-    /// <summary>Some attempts fail at once, as when no name resolves.</summary>
+    /// <summary>
+    /// The delay between retries. It is needed because some attempts fail at once, as when DNS resolution fails.
+    /// </summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Repeats a call that had no effect.</summary>
-    /// <param name="patience">Once it has fired, the next failure is thrown.</param>
+    /// <summary>Retries a call for as long as it fails without effect because of an outage.</summary>
+    /// <param name="patience">Ends the retries: once it is cancelled, the next failure is thrown.</param>
     public static async Task<T> ThroughOutagesAsync<T>(
         this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken patience = default)
     {

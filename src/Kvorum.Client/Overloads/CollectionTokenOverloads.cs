@@ -1,9 +1,11 @@
 namespace Kvorum.Client;
 
-/// <summary>Lets collections take a token as the next argument, or as <c>cancellationToken</c>.</summary>
+/// <summary>
+/// Overloads for collections that take the cancellation token positionally, or as <c>cancellationToken</c>.
+/// </summary>
 /// <remarks>
-/// The methods themselves call it <c>cancel</c>, and some have optional parameters before it. These overloads take it
-/// as <c>in</c>, so a call that also fits another method still means that one.
+/// The original methods name the token <c>cancel</c>, and some have optional parameters before it. These overloads use
+/// an <c>in</c> parameter, so that overload resolution still prefers any other method that matches.
 /// </remarks>
 public static class CollectionTokenOverloads
 {

@@ -58,7 +58,10 @@ public sealed class QuotaClient
     /// <summary>Removes the default quota of users. Returns false if there was none.</summary>
     public Task<bool> RemoveDefaultAsync(CancellationToken cancel = default) => RemoveAsync("default", cancel);
 
-    /// <summary>Lists quotas with their use. Other users than root see their own, and prefixes they may read.</summary>
+    /// <summary>
+    /// Lists quotas with their usage. Users other than root see only their own, and those of prefixes that they may
+    /// read.
+    /// </summary>
     public async Task<QuotaList> ListAsync(CancellationToken cancel = default)
     {
         var (prefixes, users, usual) = (new List<PrefixUsage>(), new List<UserUsage>(), new UserLimits());
@@ -76,7 +79,9 @@ public sealed class QuotaClient
     /// many requests as that takes, so the sums are approximate while keys change.
     /// </summary>
     /// <param name="prefix">At most 1,024 bytes; empty for all keys.</param>
-    /// <param name="delimiter">Ends a level; empty to list the largest keys.</param>
+    /// <param name="delimiter">
+    /// The separator by which keys are grouped into prefixes; empty to list the largest keys.
+    /// </param>
     /// <param name="limit">How many of the largest prefixes to return, from 1 to 1,000.</param>
     public async Task<StoreUsage> GetUsageAsync(
         Bytes prefix = default, string delimiter = "/", int limit = 100, CancellationToken cancel = default)
@@ -94,19 +99,21 @@ public sealed class QuotaClient
     }
 
     /// <summary>
-    /// Sums the load of each user over the client's endpoints. It needs no quorum. Other users than root see only
-    /// their own.
+    /// Sums the load of each user over the client's endpoints, without needing a quorum. Users other than root see only
+    /// their own load.
     /// </summary>
     public async Task<ClusterLoad> GetLoadAsync(CancellationToken cancel = default) => await GetLoadAsync(
         (await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false)).Select(one => (one, _caller.Login.Basic)),
         cancel).ConfigureAwait(false);
 
-    /// <summary>The same for nodes that need not be among the endpoints.</summary>
+    /// <summary>Sums the load of each user over the given nodes, which need not be among the endpoints.</summary>
     internal Task<ClusterLoad> GetLoadAtAsync(IEnumerable<Uri> nodes, CancellationToken cancel) => GetLoadAsync(
         nodes.Select(url => (_caller.Pool.At(url), _options.SafeAmong([url]) is [] ? null : _caller.Login.Basic)),
         cancel);
 
-    /// <summary>The number of leases that a user holds, even a deleted one, and the ids of some.</summary>
+    /// <summary>
+    /// Returns how many leases a user holds, and their ids up to the limit. It also works for a deleted user.
+    /// </summary>
     internal async Task<(long Count, long[] Ids)> ListLeasesAsync(string user, int limit, CancellationToken cancel)
     {
         var request = RestRequest.Get($"/v1/usage/leases?user={Escape(user)}&limit={limit}");
@@ -115,7 +122,9 @@ public sealed class QuotaClient
             QuotaJson.Items(json, "leases", id => Convert.ToInt64($"{id}", fromBase: 16))));
     }
 
-    /// <summary>Adds a page. The last prefix in key order always stays: the next page may add to it.</summary>
+    /// <summary>
+    /// Merges a page into the result. The last prefix in key order is always kept, because the next page may add to it.
+    /// </summary>
     internal static StoreUsage Merge(StoreUsage before, StoreUsage page, int limit)
     {
         var all = before.Largest.Concat(page.Largest)
@@ -137,7 +146,7 @@ public sealed class QuotaClient
         var responses = attempts.Select(one => one.Attempt.Answer).OfType<RestResponse>().ToList();
         if (!responses.Exists(response => response.IsSuccess))
         {
-            // With failover, which waits for a node and otherwise explains the failure.
+            // No node succeeded. Retry with failover, which waits for a node or throws a descriptive error.
             responses = [await SendAsync(request, cancel).ConfigureAwait(false)];
         }
 
@@ -152,7 +161,9 @@ public sealed class QuotaClient
         return new ClusterLoad([.. users], [.. reports.Select(report => report.Name)], [.. problems]);
     }
 
-    /// <summary>Every node reports all leases and sessions, but only its own load.</summary>
+    /// <summary>
+    /// Combines two nodes' reports. Leases and sessions are cluster-wide, so only the other values are summed.
+    /// </summary>
     private static UserUsage Sum(UserUsage first, UserUsage second) => first with
     {
         Leases = Math.Max(first.Leases, second.Leases),
@@ -195,7 +206,7 @@ public sealed class QuotaClient
 
     private async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
     {
-        // etcd may serve no plain HTTP on this port, which would look like an outage.
+        // Do not send to etcd: it may not serve plain HTTP on this port, which would look like an outage.
         var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
         var response = Array.Exists(endpoints, endpoint => endpoint.IsEtcd)
             ? null

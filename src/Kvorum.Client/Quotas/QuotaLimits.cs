@@ -10,7 +10,7 @@ public sealed record PrefixLimits
     public long? Keys { get; init; }
 }
 
-/// <summary>The limits of a user. Null leaves a limit to the default quota, and 0 allows nothing.</summary>
+/// <summary>The limits of a user. Null inherits the default quota's limit, and 0 allows nothing.</summary>
 public sealed record UserLimits
 {
     /// <summary>Leases in the cluster.</summary>
@@ -28,7 +28,7 @@ public sealed record UserLimits
 }
 
 /// <summary>The quotas that the caller may see.</summary>
-/// <param name="Prefixes">In key order.</param>
-/// <param name="Users">By name, each with its own limits and its load on the node that responded.</param>
+/// <param name="Prefixes">The prefix quotas, in key order.</param>
+/// <param name="Users">The user quotas by name, each with the user's load on the node that responded.</param>
 /// <param name="Default">The limits of users who lack their own.</param>
 public sealed record QuotaList(IReadOnlyList<PrefixUsage> Prefixes, IReadOnlyList<UserUsage> Users, UserLimits Default);

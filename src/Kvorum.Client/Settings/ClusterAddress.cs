@@ -1,18 +1,24 @@
 namespace Kvorum.Client;
 
-/// <summary>A string that is either endpoints or a connection string. Also compiled into the adapters.</summary>
+/// <summary>
+/// Parses a string that is either a list of endpoints or a connection string. The integration packages compile this
+/// file too.
+/// </summary>
 internal static class ClusterAddress
 {
     public static readonly string[] Keys =
         ["Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval"];
 
-    /// <summary>Plain endpoints allow more spellings than a connection string, and the client validates them.</summary>
+    /// <summary>
+    /// Parses the text as plain endpoints if possible, because they allow more spellings than a connection string. The
+    /// client validates them later.
+    /// </summary>
     public static KvorumClientOptions Parse(string endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         try
         {
-            // Keys come first, because "n1;User=me;Password=a@b" is also a URL, with the host b.
+            // Look for setting names first, because "n1;User=me;Password=a@b" is also a valid URL, with the host b.
             if (!endpoints.Split(';').Skip(1).Any(StartsWithKey))
             {
                 return new KvorumClientOptions { Endpoints = KvorumClientOptions.ParseEndpoints(endpoints) };
@@ -20,7 +26,7 @@ internal static class ClusterAddress
         }
         catch (ArgumentException)
         {
-            // Its message may quote a password.
+            // Discard this error, because its message may quote a password.
         }
 
         return KvorumClientOptions.Parse(endpoints);

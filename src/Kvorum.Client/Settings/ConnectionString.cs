@@ -40,7 +40,7 @@ internal sealed class ConnectionString
                 ? text[..(at + "Password".Length)]
                 : text;
 
-            // Any other key may be the rest of a password.
+            // Do not quote an unknown key after Password, because it may be the rest of the password.
             throw new ArgumentException(
                 key.Contains(';') ? Malformed
                 : beforePassword.Contains(key, StringComparison.OrdinalIgnoreCase) ? $"Unknown key '{key}'; {expected}."
@@ -70,7 +70,10 @@ internal sealed class ConnectionString
 
     private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
 
-    /// <summary>For values that errors quote: after a wrong separator, they include the following settings.</summary>
+    /// <summary>
+    /// Returns a value that is safe to quote in errors. It rejects one with '=', because after a wrong separator a
+    /// value includes the following settings.
+    /// </summary>
     private string? FindQuotable(string key, bool isPath = false) =>
         Find(key) is var text && text is not null && text.Contains('=') && !(isPath && File.Exists(text))
             ? throw new ArgumentException(

@@ -2,43 +2,46 @@ using System.Net;
 
 namespace Kvorum.Client;
 
-/// <summary>What an endpoint's URL asks for.</summary>
+/// <summary>Interprets endpoint URLs, including the <c>dns+</c> prefix.</summary>
 internal static class EndpointUrl
 {
     private const string ByName = "dns+";
 
-    /// <summary>http or https; null for anything else.</summary>
+    /// <summary>Returns "http" or "https" without any <c>dns+</c> prefix; null for another scheme.</summary>
     public static string? SchemeOf(Uri url)
     {
         var scheme = IsByName(url) ? url.Scheme[ByName.Length..] : url.Scheme;
         return scheme is "http" or "https" ? scheme : null;
     }
 
-    /// <summary>Every address of its host is an endpoint.</summary>
+    /// <summary>
+    /// Whether the URL has the <c>dns+</c> prefix, which makes every address of its host an endpoint.
+    /// </summary>
     public static bool IsByName(Uri url) => url.Scheme.StartsWith(ByName, StringComparison.Ordinal);
 
-    /// <summary>A loopback or wildcard address, which means this machine.</summary>
+    /// <summary>Whether the host is a loopback or wildcard address, and so refers to this machine.</summary>
     public static bool IsLocal(Uri url) => url.IsLoopback || url.Host is "0.0.0.0" or "[::]";
 
-    /// <summary>Says which port is used, if the URL names none; otherwise null.</summary>
+    /// <summary>Returns a warning with the implied port if the URL specifies none; otherwise null.</summary>
     public static string? GuessedPortNote(Uri url) =>
         url.IsDefaultPort && !url.OriginalString.Contains($":{url.Port}", StringComparison.Ordinal)
         && url != KvorumClientOptions.InProcessUrl
             ? $"The endpoint {url.Host} names no port, so it means port {Plain(url).Port}. A node's default is 2379."
             : null;
 
-    /// <summary>Scheme, host and port, as HTTP knows them.</summary>
+    /// <summary>Returns only the scheme, host and port, without any <c>dns+</c> prefix.</summary>
     public static Uri Plain(Uri url)
     {
         const int HttpPort = 80;
         const int HttpsPort = 443;
         var scheme = SchemeOf(url);
-        var port = url.Port >= 0 ? url.Port : scheme == "https" ? HttpsPort : HttpPort; // Unknown schemes have none.
+        // A dns+ scheme has no default port.
+        var port = url.Port >= 0 ? url.Port : scheme == "https" ? HttpsPort : HttpPort;
         return new Uri($"{scheme}://{url.Authority[..^PortTextLength(url)]}:{port}");
     }
 
-    /// <summary>The addresses a name has now.</summary>
-    /// <exception cref="System.Net.Sockets.SocketException">It has none.</exception>
+    /// <summary>Resolves the URL's host to its distinct IP addresses.</summary>
+    /// <exception cref="System.Net.Sockets.SocketException">The host cannot be resolved.</exception>
     public static async Task<IEnumerable<IPAddress>> ResolveAsync(Uri url, CancellationToken cancel)
     {
         var addresses = await Dns.GetHostAddressesAsync(url.IdnHost, cancel).ConfigureAwait(false);

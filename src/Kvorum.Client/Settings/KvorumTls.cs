@@ -21,20 +21,21 @@ public static class KvorumTls
             (nameof(trustedCaPath), trustedCaPath), (nameof(certificatePath), certificatePath),
             (nameof(keyPath), keyPath));
 
-    /// <summary>Each file comes with the name of its setting, for error messages.</summary>
+    /// <summary>Loads the TLS files. Each path comes with the name of its setting, for error messages.</summary>
     internal static SslClientAuthenticationOptions Read(
         (string Name, string? Path) trustedCa, (string Name, string? Path) own, (string Name, string? Path) key)
     {
         var options = new SslClientAuthenticationOptions
         {
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck, // Private authorities seldom have lists.
+            CertificateRevocationCheckMode = X509RevocationMode.NoCheck, // Private CAs rarely publish CRLs.
         };
         if (trustedCa.Path is { } trustedCaPath)
         {
             var anchors = PemFile.Read(trustedCa.Name, trustedCaPath).Certificates();
             options.CertificateChainPolicy = CertificateTrust.PolicyOf(anchors);
 
-            // A download may complete a chain to a root; above any other anchor it would only delay the handshake.
+            // Download missing intermediates only if all anchors are roots. Otherwise a download would only delay the
+            // handshake.
             options.CertificateChainPolicy.DisableCertificateDownloads = anchors.Any(one => one.Subject != one.Issuer);
             options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
                 CertificateTrust.WhyRefused(sender, certificate, chain, errors, $"'{trustedCaPath}'") is { } reason

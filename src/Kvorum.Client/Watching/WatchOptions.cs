@@ -24,12 +24,18 @@ public sealed record WatchOptions
     /// </summary>
     public bool TellsProgress { get; init; }
 
-    /// <summary>The history that <see cref="FromRevision"/> belongs to; null for the current one.</summary>
+    /// <summary>
+    /// Fires when the cluster that issued <see cref="FromRevision"/> is restored or replaced; null for the current
+    /// cluster.
+    /// </summary>
     internal CancellationToken? Replaced { get; init; }
 
-    /// <summary>A node may send no events, and end the watch as compacted when the queue has a free item.</summary>
+    /// <summary>
+    /// Whether this is an idle queue consumer's watch. A node may then withhold events, and end the watch as compacted
+    /// when an item is available.
+    /// </summary>
     internal bool IsIdleConsumer { get; init; }
 
-    /// <summary>Is told of each part of a large message.</summary>
+    /// <summary>Called for each part of a large message.</summary>
     internal Action? OnData { get; init; }
 }

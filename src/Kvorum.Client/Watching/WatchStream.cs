@@ -3,7 +3,7 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Client;
 
-/// <summary>One watch on one node, until it breaks.</summary>
+/// <summary>One gRPC watch stream to one node. It does not reconnect.</summary>
 internal sealed class WatchStream : IDisposable
 {
     private readonly Endpoint _endpoint;
@@ -30,11 +30,11 @@ internal sealed class WatchStream : IDisposable
 
     public bool IsOpen => _reader is not null;
 
-    /// <summary>Empty until the stream is open.</summary>
+    /// <summary>The history hints from the response headers; empty until the stream is open.</summary>
     public HistoryHints Hints => _response is null ? default : HistoryHints.Of(_response);
 
     /// <summary>Begins the watch; completes when the node has confirmed it.</summary>
-    /// <exception cref="TimeoutException">It has not in time.</exception>
+    /// <exception cref="TimeoutException">The node did not confirm the watch in time.</exception>
     public async Task OpenAsync(V3.WatchRequest request, string? token, TimeSpan limit)
     {
         using var late = new CancellationTokenSource(limit, _time);
@@ -43,11 +43,11 @@ internal sealed class WatchStream : IDisposable
             MessageReader<V3.WatchResponse> reader;
             await using (late.Token.Register(_end.Cancel).ConfigureAwait(false))
             {
-                // The request is awaited to its end: a response that nobody disposes keeps its watch on the node.
+                // Never abandon the request, because an undisposed response would leave its watch running on the node.
                 var asked = _requests.WriteAsync(request, _end.Token).MayBeAbandoned();
                 _response = await _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, token, _end.Token, _metadata)
                     .ConfigureAwait(false);
-                await asked.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // The response tells a failure.
+                await asked.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // The response reports any failure.
                 var stream = await _response.Content.ReadAsStreamAsync(_end.Token).ConfigureAwait(false);
                 reader = new MessageReader<V3.WatchResponse>(_response, stream, EtcdMethods.Watch.Parser, _onData);
                 _first = await ReadAsync(reader, _end.Token).ConfigureAwait(false);
@@ -71,10 +71,10 @@ internal sealed class WatchStream : IDisposable
             return ValueTask.FromResult(first);
         }
 
-        return ReadAsync(_reader!, _end.Token); // Open, or there is nothing to read.
+        return ReadAsync(_reader!, _end.Token); // Callers read only from an open stream.
     }
 
-    /// <summary>Asks the node to say how far it is, unless another caller is asking just now.</summary>
+    /// <summary>Requests a progress notification, unless another request is being sent.</summary>
     public async Task AskProgressAsync()
     {
         if (Interlocked.Exchange(ref _isAsking, 1) != 0)
@@ -90,7 +90,7 @@ internal sealed class WatchStream : IDisposable
         catch (Exception e) when (
             e is IOException or HttpRequestException or OperationCanceledException or ObjectDisposedException)
         {
-            // The stream has ended: whoever reads it notices, and goes on at another node.
+            // The stream has ended. Its reader will notice, and reconnect to another node.
         }
         finally
         {

@@ -15,7 +15,7 @@ namespace Kvorum.Client;
 /// </remarks>
 public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 {
-    /// <summary>Between two rounds over all endpoints.</summary>
+    /// <summary>The delay after all endpoints have failed, before they are tried again.</summary>
     private static readonly TimeSpan RoundPause = Failover.RoundPause;
 
     private readonly Caller _caller;
@@ -32,7 +32,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private volatile bool _hasCaughtUp;
     private volatile WatchStream? _stream;
 
-    /// <param name="standsWithin">A node that has not begun the watch by then is left for another one.</param>
+    /// <param name="standsWithin">
+    /// How long a node may take to establish the watch before the next node is tried.
+    /// </param>
     internal Watcher(Caller caller, KeyRange range, WatchOptions options, TimeSpan standsWithin)
     {
         _caller = caller;
@@ -47,7 +49,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     public bool IsConnected => _isConnected;
 
     /// <summary>
-    /// A node that hears a leader has said that it told everything it knows; after a break not before it says so again.
+    /// Whether the watch is connected, and the node has confirmed on this connection that all its events were
+    /// delivered.
     /// </summary>
     internal bool IsCurrent => _isConnected && _hasCaughtUp;
 
@@ -71,10 +74,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
             var endpoint = endpoints[place % endpoints.Length];
             using var stream = new WatchStream(endpoint, _caller.Time, _options, end.Token);
-            _parts.Clear(); // The next node begins the revision anew.
+            _parts.Clear(); // Discard fragments, because the new stream resends their entire revision.
             while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } told)
             {
-                failures = told.Changes.Count > 0 ? 0 : failures; // A node that only says yes has not proven anything.
+                failures = told.Changes.Count > 0 ? 0 : failures; // Only events prove that the node works.
                 if (told.Changes.Count > 0 || _options.TellsProgress)
                 {
                     yield return told;
@@ -84,8 +87,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     }
 
     /// <summary>
-    /// Asks the node how far it is: once it has told all it knows it says so, in a batch without changes. Asks nobody
-    /// while the watch is broken.
+    /// Requests a progress notification, which arrives as an empty batch once the node has delivered all its events. It
+    /// has no effect while the watch is disconnected.
     /// </summary>
     internal Task AskProgressAsync() => _stream?.AskProgressAsync() ?? Task.CompletedTask;
 
@@ -124,7 +127,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         }
     }
 
-    /// <summary>The next news of a stream; null when it has ended and another one must go on.</summary>
+    /// <summary>Reads the next batch. Returns null if the stream has failed and the watch must reconnect.</summary>
     private async Task<KeyChanges?> NextAsync(
         WatchStream stream, Endpoint endpoint, CancellationToken cancel, CancellationToken caller)
     {
@@ -195,23 +198,25 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     }
 
     /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>
-    /// <param name="revision">The node's, as it confirmed the watch.</param>
+    /// <param name="revision">The node's revision when it confirmed the watch.</param>
     private async Task CheckHistoryAsync(WatchStream stream, ulong cluster, long revision, CancellationToken cancel)
     {
         if (_caller.History.IsNew(cluster))
         {
-            // A node that lags does not know yet whether a migration continues the former cluster.
+            // Read linearizably, because a lagging node may not know yet that this cluster was migrated from the former
+            // one.
             await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
         }
 
         _caller.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
         if (Revision < 0)
         {
-            _replaced = _caller.History.Now.Replaced; // It has no position yet.
+            _replaced = _caller.History.Now.Replaced; // The watch has no start revision yet.
         }
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
         {
-            await ReadLinearizablyAsync(cancel).ConfigureAwait(false); // The node lags, or the revision went back.
+            // Find out whether the node merely lags, or the cluster's revision went back.
+            await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
         }
 
         if (_replaced.IsCancellationRequested)
@@ -220,10 +225,12 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             throw new KvorumCompactedException(oldest) { IsClusterReplaced = true };
         }
 
-        _opened = _opened with { Replaced = _replaced }; // This stream may be what began that history.
+        _opened = _opened with { Replaced = _replaced }; // This stream itself may have revealed the new history.
     }
 
-    /// <summary>Its response shows the client's history where the cluster stands.</summary>
+    /// <summary>
+    /// Makes a linearizable read, so that <see cref="ClusterHistory"/> observes the cluster's current id and revision.
+    /// </summary>
     private async Task ReadLinearizablyAsync(CancellationToken cancel)
     {
         var key = Messages.ToPb(_range.From);
@@ -238,7 +245,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         }
     }
 
-    /// <summary>A node reports a compaction before any progress.</summary>
+    /// <summary>
+    /// Returns the compacted revision if the watch starts before it. A node reports that before any progress
+    /// notification.
+    /// </summary>
     private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
     {
         await stream.AskProgressAsync().ConfigureAwait(false);
@@ -274,7 +284,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
         if (answer.Fragment)
         {
-            // A large revision comes in several messages, and is told as one. Earlier ones need not wait for it.
+            // A large revision arrives in fragments, but is delivered as one batch. Deliver earlier, complete revisions
+            // now.
             _parts.AddRange(answer.Events);
             var whole = _parts.FindIndex(part => part.Kv.ModRevision == _parts[^1].Kv.ModRevision);
             if (whole <= 0)
@@ -302,7 +313,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         {
             if (Revision >= 0)
             {
-                return new KeyChanges(Revision, []); // What is between is told next.
+                return new KeyChanges(Revision, []); // Any missed events follow.
             }
 
             Volatile.Write(ref _revision, answer.Header.Revision);
@@ -322,7 +333,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             RangeEnd = Messages.ToPb(_range.End),
             StartRevision = Revision < 0 ? 0 : Revision + 1,
             PrevKv = _options.WithPrevious,
-            ProgressNotify = !_options.IsIdleConsumer, // It must not resume behind events that were withheld.
+            // Progress would make an idle consumer resume after events that were withheld.
+            ProgressNotify = !_options.IsIdleConsumer,
             Fragment = true,
         };
         if (_options.SkipsPuts)
