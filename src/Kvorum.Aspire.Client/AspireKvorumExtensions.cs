@@ -76,7 +76,7 @@ public static class AspireKvorumExtensions
         }
     }
 
-    /// <returns>The settings, and the configuration key that holds (or should hold) the connection string.</returns>
+    /// <returns>Also the configuration key that holds the connection string, or should.</returns>
     private static (KvorumClientSettings Settings, string Source) ReadSettings(IConfiguration root, string name)
     {
         var connection = root.GetSection($"ConnectionStrings:{name}");

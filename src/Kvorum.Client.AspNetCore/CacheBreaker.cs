@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace Kvorum.Client;
 
 /// <summary>
-/// A circuit breaker: once a cache call finds the cluster unavailable, later calls fail fast until a background read
-/// succeeds. Thread-safe.
+/// Fails a cache's calls quickly once one of them has found the cluster unavailable. A read in the background finds
+/// the end of the outage. Thread-safe.
 /// </summary>
 /// <param name="probeKey">A key that the cache's user may read.</param>
 internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
@@ -50,7 +50,7 @@ internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
 
     private async Task ProbeAsync(Outage outage)
     {
-        Activity.Current = null; // The probe outlives the trace of the call that failed.
+        Activity.Current = null; // This outlives the trace of the call that failed.
         try
         {
             while (!await RespondsAsync().ConfigureAwait(false))
@@ -74,7 +74,7 @@ internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
         }
         catch (Exception e) when (e is KvorumClientException or ObjectDisposedException)
         {
-            return e is not KvorumUnavailableException; // Any other error ends the outage, and later calls report it.
+            return e is not KvorumUnavailableException; // The calls report any other error themselves.
         }
     }
 

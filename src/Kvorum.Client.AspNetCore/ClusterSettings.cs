@@ -5,10 +5,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Kvorum.Client;
 
-/// <summary>A configuration provider that reads settings from a cluster and watches them for changes.</summary>
+/// <summary>Settings that stand in a cluster, followed while the program runs.</summary>
 internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 {
-    /// <summary>The delay between attempts to reach a cluster that was unavailable at startup.</summary>
+    /// <summary>Between two tries to reach a cluster that was away when the program started.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
     private readonly KvorumClientOptions _options;
@@ -34,14 +34,14 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     }
 
     /// <summary>
-    /// Loads the settings. The configuration API is synchronous, so this blocks for up to the client's timeout.
+    /// Configuration is read synchronously: this blocks for as long as one call to the cluster may take.
     /// </summary>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
 
-    /// <summary>Switches to the application's loggers, unless the client options specify their own.</summary>
+    /// <summary>Takes the application's loggers, unless the options name others.</summary>
     public void Offer(ILoggerFactory loggers) => (_options.Loggers as StartupLog)?.ForwardTo(loggers);
 
-    /// <summary>Stops watching the settings, and disposes the client.</summary>
+    /// <summary>Ends what follows the settings, too: it lives by the client.</summary>
     public void Dispose()
     {
         _stop.Cancel();
@@ -56,7 +56,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         {
             if (_settings is { } known)
             {
-                await known.RefreshAsync(_stop.Token).ConfigureAwait(false); // The application called Reload.
+                await known.RefreshAsync(_stop.Token).ConfigureAwait(false); // Somebody called Reload.
             }
             else
             {
@@ -70,7 +70,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (KvorumClientException e) when (_isOptional || _settings is not null)
         {
-            _logger.SettingsAway(_prefix, e.Message); // Settings that were loaded earlier remain in effect.
+            _logger.SettingsAway(_prefix, e.Message); // Those that were read before stay as they are.
         }
         catch (KvorumRefusedException e)
         {
@@ -87,10 +87,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         _following ??= FollowAsync();
     }
 
-    /// <summary>
-    /// Whether the current settings already include a change. It compares values, because after a restore a newer
-    /// change can have a lower revision.
-    /// </summary>
+    /// <summary>By value: after a restore, a change can have an older revision than the one it undoes.</summary>
     private bool IsTaken(DictionaryChange<string> change) =>
         Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
             ? !change.IsRemoved && value == change.Value
@@ -101,12 +98,12 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
 
     private async Task FollowAsync()
     {
-        Activity.Current = null; // The watch outlives the trace that loaded the settings.
+        Activity.Current = null; // This outlives the trace that loaded the settings.
         try
         {
             var settings = _settings ??= await OpenWhenThereAsync().ConfigureAwait(false);
             await using var changes = settings.Changes(cancel: _stop.Token).GetAsyncEnumerator();
-            var next = changes.MoveNextAsync(); // Subscribe first, so that no change is missed.
+            var next = changes.MoveNextAsync(); // From here on no change is missed.
             TakeAndGoOn(settings);
             while (await next.ConfigureAwait(false))
             {
@@ -120,7 +117,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)
         {
-            // The application is shutting down, or has replaced its configuration.
+            // The program ends, or has a new configuration.
         }
         catch (Exception e)
         {
@@ -140,8 +137,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
             {
                 if (e is KvorumRefusedException && e.Message != refusal)
                 {
-                    // Log a refusal, because retrying alone will not fix it.
-                    _logger.SettingsAway(_prefix, refusal = e.Message);
+                    _logger.SettingsAway(_prefix, refusal = e.Message); // Waiting alone will not help.
                 }
 
                 await Task.Delay(RetryPause, _options.Time, _stop.Token).ConfigureAwait(false);
@@ -149,9 +145,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
     }
 
-    /// <summary>
-    /// Applies the settings, and runs change callbacks on the thread pool so that they cannot delay later changes.
-    /// </summary>
+    /// <summary>A change callback that blocks must not hold back later values.</summary>
     private void TakeAndGoOn(DistributedDictionary<string> settings)
     {
         if (Take(settings))
@@ -161,8 +155,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     }
 
     /// <summary>
-    /// Atomically applies all settings of one revision, so that settings which were changed together become visible
-    /// together.
+    /// Takes all settings of one revision at once: who reads two that were changed together sees both or none.
     /// </summary>
     /// <returns>Whether any has changed.</returns>
     private bool Take(DistributedDictionary<string> settings)
@@ -208,7 +201,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
         catch (Exception e)
         {
-            _logger.SettingsRefused(e, _prefix); // A failing application callback must not stop later changes.
+            _logger.SettingsRefused(e, _prefix); // The program's own callback; the next change must still arrive.
         }
     }
 }

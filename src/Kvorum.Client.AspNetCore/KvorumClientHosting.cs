@@ -16,7 +16,7 @@ public static class KvorumClientHosting
     /// <summary>The default key prefix of the cache.</summary>
     public const string DefaultCacheName = "cache";
 
-    /// <summary>Matches the default of Microsoft's database-backed caches.</summary>
+    /// <summary>The default of Microsoft's caches on databases.</summary>
     private static readonly TimeSpan DefaultSlidingExpiration = TimeSpan.FromMinutes(20);
 
     /// <summary>

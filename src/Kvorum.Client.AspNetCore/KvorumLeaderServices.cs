@@ -21,7 +21,7 @@ public static class KvorumLeaderServices
     /// </remarks>
     /// <param name="name">The same on all instances, and different for each service in the cluster.</param>
     /// <param name="ttl">
-    /// How long it takes to replace a failed instance. Default 10 s, at most one day; rounded up to whole seconds.
+    /// How long a failed instance is not replaced. Default 10 s, at most one day; rounded up to whole seconds.
     /// </param>
     public static IServiceCollection AddKvorumLeaderService<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService>(

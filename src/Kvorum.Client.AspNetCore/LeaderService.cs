@@ -24,7 +24,7 @@ internal sealed class LeaderService(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        Activity.Current = null; // The campaign outlives the trace that started the host.
+        Activity.Current = null; // This outlives the trace that started the host.
         while (!stoppingToken.IsCancellationRequested)
         {
             if (!await TryLeadAsync(stoppingToken).ConfigureAwait(false))
@@ -49,7 +49,7 @@ internal sealed class LeaderService(
     /// <returns>False if the service failed in a way that the application survives.</returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
-        // Disposing the leadership resigns only after the service has stopped, so an orderly transfer has no overlap.
+        // The service has stopped before this resigns, so an orderly hand-over has no overlap.
         await using var leadership = await CampaignAsync(stop).ConfigureAwait(false);
         using var term = CancellationTokenSource.CreateLinkedTokenSource(stop, leadership.Lost);
         _logger.TermStarted(name, leadership.Token);
@@ -71,13 +71,13 @@ internal sealed class LeaderService(
         _logger.TermEnded(name);
         return true;
 
-        // Check Lost too: the linked token is cancelled only after the service's own callbacks on Lost have run.
+        // The linked token follows Lost only after the service's own callbacks.
         bool HasEnded() => term.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
     }
 
     /// <summary>
-    /// Throws if the user may not read and write the election's keys. This is checked once at startup rather than by
-    /// the campaign, which may wait for days: a permission that is revoked later must not stop every standby instance.
+    /// Fails if the user may not read and write the election's keys. A campaign cannot tell: it may have waited for
+    /// days, and a permission that is revoked later must not stop every standby instance.
     /// </summary>
     private async Task RequireAccessAsync(CancellationToken stop)
     {
@@ -113,7 +113,7 @@ internal sealed class LeaderService(
             }
             catch (KvorumClientException e)
             {
-                // Warn only once per outage, but on every refusal, because a refusal needs an operator.
+                // An outage is one warning. A refusal needs an operator, so it is repeated.
                 level = e is KvorumRefusedException ? LogLevel.Warning : level;
                 _logger.CampaignFailed(level, name, e.Message);
                 level = LogLevel.Debug;
@@ -141,8 +141,7 @@ internal sealed class LeaderService(
         var work = Task.CompletedTask;
         try
         {
-            // A BackgroundService links its stopping token to this one, so it is cancelled as soon as leadership is
-            // lost.
+            // A BackgroundService links its stopping token to this one, so it fires together with the loss.
             await service.StartAsync(term).ConfigureAwait(false);
             work = (service as BackgroundService)?.ExecuteTask ?? work;
             await work.WaitAsync(term).ConfigureAwait(false);

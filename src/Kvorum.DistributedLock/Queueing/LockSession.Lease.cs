@@ -5,19 +5,17 @@ namespace Kvorum.Client;
 /// <content>The shared lease, and the fence against late transactions.</content>
 internal sealed partial class LockSession
 {
-    /// <summary>
-    /// A random id in every key of this session. It changes when the lease is lost, because the old keys may linger.
-    /// </summary>
+    /// <summary>Part of every key. It changes when a lease is lost, whose keys may remain for a while.</summary>
     private string _owner = NewOwner();
 
     private Lease? _lease;
 
-    /// <summary>Revokes the lease once there have been no holders or waiters for one TTL.</summary>
+    /// <summary>Revokes the lease after a time to live without holders or waiters.</summary>
     private ITimer? _idle;
 
     /// <summary>
-    /// The condition of every transaction: that the session's own key is unchanged. Rewriting that key after an unknown
-    /// outcome fences off the delayed transaction, which could otherwise delete a reused key or leave an orphaned one.
+    /// Every transaction requires that the session's own key is unchanged. Rewriting that key after an unknown outcome
+    /// stops the late transaction, which could otherwise delete a reused key, or put one that nobody deletes.
     /// </summary>
     private Condition? _fence;
 
@@ -62,8 +60,8 @@ internal sealed partial class LockSession
     }
 
     /// <summary>
-    /// Releases locks when the fence cannot be written because puts are refused, as under the NOSPACE alarm. Each
-    /// delete is conditional on its key's create revision, so a delayed one is harmless.
+    /// While puts are refused, as under the NOSPACE alarm, there is no fence, but releases must still happen. A delete
+    /// that names its key's revision does no harm when it is late.
     /// </summary>
     private async Task ReleaseWithoutFenceAsync()
     {

@@ -61,10 +61,7 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>
-    /// Ends a timed-out wait when the cluster does not respond: as a timeout if the lock is known to be held, and
-    /// otherwise with an exception.
-    /// </summary>
+    /// <summary>Decides a wait that has timed out without the cluster, which does not respond.</summary>
     public void GiveUp(Ticket ticket)
     {
         lock (_gate)
@@ -86,7 +83,7 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Starts watching a holder's key, so that its deletion signals the loss of the lock.</summary>
+    /// <summary>Makes a holder notice when its key is deleted.</summary>
     public void Monitor(Ticket holder)
     {
         lock (_gate)
@@ -125,7 +122,7 @@ internal sealed partial class LockSession
     private static void Detach(Func<Task> work) =>
         ThreadPool.UnsafeQueueUserWorkItem(static work => _ = work(), work, preferLocal: false);
 
-    /// <returns>False if the watch ended without a delete.</returns>
+    /// <returns>False if the watch ended without seeing one.</returns>
     private async Task<bool> WaitForDeleteAsync(KeyRange range, long fromRevision, CancellationToken stop)
     {
         try
@@ -140,8 +137,7 @@ internal sealed partial class LockSession
         }
         catch (Exception)
         {
-            // The next list reports a permanent failure, such as a closed client. Otherwise the delay turns the watch
-            // into polling.
+            // The next list reports a lasting cause, such as a closed client. Otherwise this amounts to polling.
             await Task.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return false;
         }

@@ -4,8 +4,8 @@ using Kvorum.Client;
 namespace Kvorum.Orleans;
 
 /// <content>
-/// Rewrites membership changes that a restore of Kvorum has rolled back. Silos ignore any table older than the one they
-/// know, so they would otherwise disagree with newer silos about who hosts a grain, and activate it twice.
+/// A silo writes back what a restore of Kvorum has undone. Silos ignore any table older than the one they know, so
+/// they would otherwise disagree with newer silos about who hosts a grain, and activate it twice.
 /// </content>
 internal sealed partial class KvorumMembershipTable
 {
@@ -18,15 +18,10 @@ internal sealed partial class KvorumMembershipTable
     private readonly object _remembering = new();
     private Task? _watching;
 
-    /// <summary>
-    /// The newest table that this silo has read, and a token that fires if Kvorum is restored or replaced afterwards.
-    /// </summary>
+    /// <summary>The newest table that this silo has read, and the token that fires when it may be undone.</summary>
     private (MembershipTableData? Table, CancellationToken Replaced) _known;
 
-    /// <summary>
-    /// Returns the known rows that the stored table has lost, live silos first. A row is lost if its stored status is
-    /// lower (a status only rises), or if it is missing and the silo is not dead.
-    /// </summary>
+    /// <summary>A silo's status only rises, and a dead silo without a row needs none. Live silos come first.</summary>
     private static List<MembershipEntry> LostRows(MembershipTableData known, MembershipTableData stored) =>
     [
         .. known.Members.Select(member => member.Item1)
@@ -39,14 +34,11 @@ internal sealed partial class KvorumMembershipTable
     private static bool HasDiverged(TableVersion known, TableVersion stored) =>
         known.Version == stored.Version && known.VersionEtag != stored.VersionEtag;
 
-    /// <summary>
-    /// Reads the table after every change, to keep the known copy current. Orleans itself reads it only once a minute,
-    /// and learns of most changes from other silos.
-    /// </summary>
+    /// <summary>Orleans reads the table only once a minute, and learns of most changes from other silos.</summary>
     private async Task WatchAsync(CancellationToken stop)
     {
         await Task.Yield();
-        Activity.Current = null; // The watch outlives the trace that started the silo.
+        Activity.Current = null; // This outlives the trace that started the silo.
         while (!stop.IsCancellationRequested)
         {
             try
@@ -59,7 +51,7 @@ internal sealed partial class KvorumMembershipTable
             }
             catch (KvorumCompactedException)
             {
-                // Start a new watch, which triggers a fresh read.
+                // The next watch begins with a read.
             }
             catch (Exception e) when (e is KvorumClientException or KvorumProviderException)
             {
@@ -81,7 +73,7 @@ internal sealed partial class KvorumMembershipTable
             var stored = await ReadStoredAsync(cancel).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
-                continue; // The table may have come from the old or the new cluster.
+                continue; // It may come from either cluster.
             }
 
             if (Remember(stored, replaced) is not { } known)
