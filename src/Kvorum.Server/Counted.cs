@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Kvorum.Server;
 
-/// <summary>A number with its word, for people.</summary>
+/// <summary>Formats a count with its singular or plural noun.</summary>
 internal static class Counted
 {
     public static string Keys(long count) =>

@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>A pipe whose outgoing messages count in the memory budget until the client has read them.</summary>
-/// <param name="copies">How many times its size a message occupies while it is sent.</param>
+/// <param name="copies">The memory that a message needs while it is sent, as a multiple of its size.</param>
 internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
 {
     private List<OutgoingMessage>? _messages;

@@ -5,7 +5,7 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Failures as etcd's clients know them: codes and texts are part of its interface, clients match them.
+/// Maps failures to etcd's gRPC errors. The codes and texts are part of etcd's API, because clients match them.
 /// </summary>
 internal static class EtcdErrors
 {
@@ -60,7 +60,9 @@ internal static class EtcdErrors
 
     public static GrpcException Unknown(string text) => new(GrpcStatusCode.Unknown, text);
 
-    /// <summary>Not ResourceExhausted, which clients take for the end of a watch.</summary>
+    /// <summary>
+    /// The error for an overloaded watch stream. It is Unavailable, because clients treat ResourceExhausted as final.
+    /// </summary>
     public static GrpcException ResumeWatch(OverloadedException overload)
     {
         var cause = overload.Resource is LoadResource.Connections
@@ -69,11 +71,16 @@ internal static class EtcdErrors
         return new(GrpcStatusCode.Unavailable, $"kvorum: {cause}; resume from the last event received", overload);
     }
 
-    /// <summary>Clients take a cancelled watcher as final, but log in again and resume after a broken stream.</summary>
+    /// <summary>
+    /// The error for a watch whose credentials became invalid. It fails the stream, so clients log in and resume; they
+    /// treat a cancelled watcher as final.
+    /// </summary>
     public static GrpcException LogInAndResume(CallerRefusedException refused) =>
         new(GrpcStatusCode.Unavailable, StatusOf(refused).Detail);
 
-    /// <summary>The exception for a command's or query's status; none for <see cref="CommandStatus.Ok"/>.</summary>
+    /// <summary>
+    /// Throws the error for a command's or query's status, unless it is <see cref="CommandStatus.Ok"/>.
+    /// </summary>
     public static void Check(CommandStatus status)
     {
         if (status is not CommandStatus.Ok)
@@ -82,7 +89,9 @@ internal static class EtcdErrors
         }
     }
 
-    /// <summary>How a call ends, given what etcd's clients do after each status of that method.</summary>
+    /// <summary>
+    /// Maps a failure to a gRPC status, taking into account how etcd's clients react to it for this method.
+    /// </summary>
     /// <remarks>
     /// The Go client resumes a watch after Unavailable unless the text is exactly <see cref="NoLeaderText"/>, which
     /// also ends the renewals of callers who require a leader (client/v3: watch.go, lease.go).
@@ -99,7 +108,7 @@ internal static class EtcdErrors
             var reason => StatusOf(reason),
         };
 
-    /// <summary>How a call ends that failed.</summary>
+    /// <summary>Maps a failure to a gRPC status.</summary>
     public static (GrpcStatusCode Code, string Detail) StatusOf(Exception failure) => failure switch
     {
         GrpcException grpc => (grpc.Code, grpc.Detail),
@@ -138,7 +147,10 @@ internal static class EtcdErrors
         ? call.HasLeader || !call.RequiresLeader
         : call.HasLeader && method.Use is MemoryUse.Renewals;
 
-    /// <summary>Released clients match the start. Only a rate passes by itself, which etcd's text means.</summary>
+    /// <summary>
+    /// The error text for an exceeded quota; released clients match its start. Only a rate limit is transient, so only
+    /// it adds etcd's "too many requests".
+    /// </summary>
     private static string TextOf(QuotaExcess excess) =>
         $"kvorum: quota exceeded: {excess}"
         + (excess.Resource is QuotaResource.RequestsPerSecond ? $"; {TooManyRequestsText}" : "");

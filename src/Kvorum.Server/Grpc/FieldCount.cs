@@ -5,8 +5,8 @@ using Google.Protobuf.Reflection;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Counts the fields of an encoded message without allocating. Two bytes can encode an object of a hundred, so a limit
-/// on the length alone does not bound the memory of parsing.
+/// Counts the fields of an encoded message without allocating. Two bytes can expand to a 100-byte object, so a length
+/// limit alone does not bound the memory for parsing.
 /// </summary>
 internal static class FieldCount
 {
@@ -36,7 +36,8 @@ internal static class FieldCount
             {
                 { FieldType: FieldType.Message } field =>
                     Of(message.Slice(reader.Position, length), field.MessageType, depth + 1),
-                { IsRepeated: true, FieldType: not (FieldType.Bytes or FieldType.String) } => length, // Packed.
+                // A packed field has at most one item per byte.
+                { IsRepeated: true, FieldType: not (FieldType.Bytes or FieldType.String) } => length,
                 _ => 0,
             };
             reader.Advance(length);
@@ -45,7 +46,7 @@ internal static class FieldCount
         return count;
     }
 
-    /// <summary>The low 32 bits, as the parser takes them for tags and lengths.</summary>
+    /// <summary>Reads a varint's low 32 bits, as the parser does for tags and lengths.</summary>
     private static uint ReadVarint(ref SequenceReader<byte> reader)
     {
         var value = 0u;

@@ -16,11 +16,15 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     public override ValueTask<TRequest?> ReadAsync<TRequest>(MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class => ReadAsync(parser, isOnly: false, cancel);
 
-    // No token, which would cost more: the read ends by itself when the caller goes away. Never null with isOnly.
+    // A token would add cost, and the read ends anyway if the client disconnects. With isOnly, the result is never
+    // null.
     public override ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser) =>
         ReadAsync(parser, isOnly: true, CancellationToken.None)!;
 
-    /// <summary>A response leaves together with the trailers, unless it is large or many are unread.</summary>
+    /// <summary>
+    /// Sends a unary response. It is flushed together with the trailers, unless it is large or many responses are
+    /// unread.
+    /// </summary>
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
         var bytes = message.CalculateSize();
@@ -31,7 +35,8 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
 
         if (bytes > MemoryCosts.IncludedBytes)
         {
-            _output.GetSpan(GrpcFraming.HeaderBytes + bytes); // One block, which the pool counts as a response.
+            // Request a single block, which the pool counts as a response.
+            _output.GetSpan(GrpcFraming.HeaderBytes + bytes);
         }
 
         Counters?.CountSent(bytes);
@@ -126,7 +131,8 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
         catch (IOException gone) when (gone is not BadHttpRequestException)
         {
-            // Known here before the request is marked as aborted; it would be told as a failure of the node.
+            // The read fails before RequestAborted fires, so the disconnection would otherwise be logged as a server
+            // error.
             throw new OperationCanceledException("The client disconnected.", gone);
         }
         finally
@@ -135,7 +141,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
     }
 
-    /// <summary>Zero until the frame's header is complete.</summary>
+    /// <summary>Returns the length from a frame's header; 0 until the header is complete.</summary>
     private static int AnnouncedLength(in ReadOnlySequence<byte> frame)
     {
         var reader = new SequenceReader<byte>(frame);

@@ -10,7 +10,10 @@ namespace Kvorum.Server.Grpc;
 /// <summary>Encodes a large gRPC frame step by step, so that its encoded form is never in memory as a whole.</summary>
 internal static class FrameSlices
 {
-    /// <summary>Each step writes about <see cref="ServerLimits.SliceBytes"/> at most and returns how much.</summary>
+    /// <summary>
+    /// Writes one frame, up to about <see cref="ServerLimits.SliceBytes"/> per iteration, and yields the size of each
+    /// slice.
+    /// </summary>
     public static IEnumerable<int> Write(IBufferWriter<byte> output, IMessage message, int size)
     {
         var header = output.GetSpan(GrpcFraming.HeaderBytes);
@@ -20,7 +23,9 @@ internal static class FrameSlices
         return WriteMessage(output, message, size);
     }
 
-    /// <summary>The same for a sequence of frames.</summary>
+    /// <summary>
+    /// Writes the messages as gRPC frames, one slice per iteration, and yields the size of each slice.
+    /// </summary>
     public static IEnumerable<int> Write(IBufferWriter<byte> output, List<OutgoingMessage> messages)
     {
         EncodedFrames? encoded = null;

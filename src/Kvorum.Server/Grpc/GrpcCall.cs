@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>One call: what its caller said beside the message, how long it waits, and what may end it early.</summary>
+/// <summary>One gRPC or JSON gateway call, with its metadata, deadline and cancellation.</summary>
 internal sealed class GrpcCall : ClientRequest
 {
     private const string MetadataPrefix = "Grpc-Metadata-";
@@ -15,10 +15,10 @@ internal sealed class GrpcCall : ClientRequest
     private readonly CancellationTokenRegistration _draining;
     private GrpcException? _endReason;
 
-    /// <param name="timeout">The caller's own; null when it named none.</param>
+    /// <param name="timeout">The client's timeout; null if it set none.</param>
     /// <param name="draining">
-    /// Of a call that may last: when the server stops. Such a call ends with its time, too, and when <see cref="End"/>
-    /// says so.
+    /// For a long-running call, a token that fires when the server stops; otherwise null. Such a call is also cancelled
+    /// by its timeout and by <see cref="End"/>.
     /// </param>
     public GrpcCall(
         HttpContext http, TimeSpan? timeout, bool isJson, CancellationToken? draining, ServerContext context,
@@ -42,24 +42,24 @@ internal sealed class GrpcCall : ClientRequest
         }
     }
 
-    /// <summary>It came through the JSON gateway.</summary>
+    /// <summary>Whether the call came through the JSON gateway.</summary>
     public bool IsJson { get; }
 
-    /// <summary>The caller would rather fail than wait for a leader.</summary>
+    /// <summary>Whether the client asked to fail rather than wait for a leader.</summary>
     public bool RequiresLeader => Metadata(KvorumMetadata.HasLeader) == "true";
 
-    /// <summary>Only etcd's Go client names its API version.</summary>
+    /// <summary>Whether the caller is etcd's Go client, the only one that sends its API version.</summary>
     public bool IsGoClient => Metadata(ClientVersions.Header) is [_, ..];
 
     public bool HasLeader => _context.Status.Leader is not null;
 
-    /// <summary>Fires when the caller is gone or has given up; of a stream also when it is ended.</summary>
+    /// <summary>Fires when the client disconnects or cancels, or when the server ends a long-running call.</summary>
     public override CancellationToken Cancel => _end?.Token ?? Http.RequestAborted;
 
-    /// <summary>Why a stream was ended; null while it was not.</summary>
+    /// <summary>The reason passed to <see cref="End"/>; null if it was not called.</summary>
     public GrpcException? EndReason => Volatile.Read(ref _endReason);
 
-    /// <summary>Ends a stream early; the first reason counts. Any thread.</summary>
+    /// <summary>Ends a long-running call with an error. The first reason wins. Callable from any thread.</summary>
     public void End(GrpcException reason)
     {
         if (_end is null || Interlocked.CompareExchange(ref _endReason, reason, null) is not null)
@@ -73,7 +73,7 @@ internal sealed class GrpcCall : ClientRequest
         }
         catch (ObjectDisposedException)
         {
-            // It has just ended by itself.
+            // The call has already finished.
         }
     }
 
@@ -85,7 +85,7 @@ internal sealed class GrpcCall : ClientRequest
         }
     }
 
-    /// <summary>Ends it without a status, and lets go of what the caller has yet to read.</summary>
+    /// <summary>Aborts the call without a status, and releases its unsent data.</summary>
     public void Abort() => Http.Abort();
 
     public override void Dispose()
@@ -108,7 +108,7 @@ internal sealed class GrpcCall : ClientRequest
         return IsJson && headers.TryGetValue(MetadataPrefix + name, out values) && values.Count > 0 ? values[0] : null;
     }
 
-    /// <summary>No effect after the first message, or on a WebSocket.</summary>
+    /// <summary>Sets a response header. It has no effect after the first message, or on a WebSocket.</summary>
     public void SetResponseMetadata(string name, string value)
     {
         if (!Http.Response.HasStarted)

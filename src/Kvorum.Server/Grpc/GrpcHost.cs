@@ -13,7 +13,7 @@ namespace Kvorum.Server.Grpc;
 
 internal sealed record CountedMethod(GrpcMethod Method, MethodCounters Counters);
 
-/// <summary>gRPC over Kestrel's HTTP/2: finds the method of a call, runs it, and tells how it ended.</summary>
+/// <summary>A gRPC server on Kestrel's HTTP/2: dispatches each call to its method and sends the final status.</summary>
 internal sealed class GrpcHost
 {
     private const string IdentityEncoding = "identity";
@@ -84,7 +84,7 @@ internal sealed class GrpcHost
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
-            code = GrpcStatusCode.Canceled; // The caller is gone; there is nobody to answer.
+            code = GrpcStatusCode.Canceled; // The client has disconnected, so no status is sent.
         }
         catch (Exception failure)
         {
@@ -107,7 +107,9 @@ internal sealed class GrpcHost
         }
     }
 
-    /// <summary>A stream's body has no end; only the size of its messages is limited.</summary>
+    /// <summary>
+    /// Disables Kestrel's body size and rate limits for a stream, whose messages are limited individually.
+    /// </summary>
     internal static void LiftBodyLimits(HttpContext http)
     {
         Rest.RequestBody.LiftHostLimit(http);
@@ -117,7 +119,9 @@ internal sealed class GrpcHost
         }
     }
 
-    /// <summary>Older Go clients reopen a refused watch without a pause, which would keep the node full.</summary>
+    /// <summary>
+    /// Delays the rejection of a watch, because older Go clients retry at once, which would keep the node overloaded.
+    /// </summary>
     private async Task PaceAsync(GrpcMethod method, GrpcCall? call, Exception failure)
     {
         var overload = failure as OverloadedException ?? failure.InnerException as OverloadedException;
@@ -154,7 +158,7 @@ internal sealed class GrpcHost
             (response.Headers[KvorumMetadata.Reason], detail) = (detail, EtcdErrors.RetryWriteText);
         }
 
-        // etcd's clients match the message, so the cause travels beside it.
+        // etcd's clients match the exact message, so the cause goes in a separate header.
         if (failure is OverloadedException && !hadEffect && !response.HasStarted)
         {
             response.Headers[KvorumMetadata.Reason] = $"{detail}. {failure.Message}";
@@ -162,7 +166,7 @@ internal sealed class GrpcHost
 
         Fail(http, code, detail);
 
-        // A final failure carries no effect header, which would invite a retry.
+        // A permanent failure gets no effect header, because that would make the client retry.
         if (failure is KvorumException expected
             and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException
                 or MigratingException
@@ -196,7 +200,10 @@ internal sealed class GrpcHost
         }
     }
 
-    /// <summary>Runs as the response starts: a node that lags may apply the migration during the call.</summary>
+    /// <summary>
+    /// Adds the migration hint when the response starts, because a lagging node may apply the migration during the
+    /// call.
+    /// </summary>
     private Task AddMigrationAsync(object response)
     {
         if (_context.Gate.Migration is { Phase: Kv.MigrationPhase.Finished } migration)

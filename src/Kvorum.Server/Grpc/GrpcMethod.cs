@@ -17,29 +17,33 @@ internal abstract class GrpcMethod(string service, string name)
 
     public string Name { get; } = name;
 
-    /// <summary>The path of its requests.</summary>
+    /// <summary>The HTTP/2 request path.</summary>
     public string Path { get; } = $"/{service}/{name}";
 
     public Access Access { get; } = MethodAccess.Of(service, name);
 
     public bool IsWatch => Service == "etcdserverpb.Watch";
 
-    /// <summary>It may send more than one message, at any time.</summary>
+    /// <summary>Whether the method streams its responses.</summary>
     public abstract bool IsStreaming { get; }
 
-    /// <summary>What kind of call it is, as the metrics of gRPC's own libraries name them.</summary>
+    /// <summary>The value of the grpc_type metric label, such as "unary".</summary>
     public abstract string Kind { get; }
 
-    /// <summary>It may take longer than a request does: it ends when the server stops.</summary>
+    /// <summary>
+    /// Whether a call may run longer than the request timeout. Such calls are ended when the server stops.
+    /// </summary>
     public virtual bool MayLast => IsStreaming;
 
-    /// <summary>Streams may never end, and health checks would drown the other spans.</summary>
+    /// <summary>
+    /// Whether calls get a span. Streams may never end, and health checks would flood the traces, so neither does.
+    /// </summary>
     public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
 
-    /// <summary>What its calls reserve memory as.</summary>
+    /// <summary>The category of the memory budget that its calls use.</summary>
     public MemoryUse Use => _protectedUse ?? (MayLast ? MemoryUse.Streams : MemoryUse.Requests);
 
-    /// <summary>One message in, one out.</summary>
+    /// <summary>Creates a method with one request and one response.</summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
         string service, string name, MessageParser<TRequest> parser,
         Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool mayLast = false)
@@ -47,7 +51,7 @@ internal abstract class GrpcMethod(string service, string name)
         where TResponse : class, IMessage<TResponse> =>
         new UnaryMethod<TRequest, TResponse>(service, name, parser.WithDiscardUnknownFields(true), handle, mayLast);
 
-    /// <summary>Messages in and out as both sides like.</summary>
+    /// <summary>Creates a server-streaming or bidirectional method.</summary>
     public static GrpcMethod Stream<TRequest, TResponse>(
         string service, string name, MessageParser<TRequest> parser,
         Func<MessageReader<TRequest>, MessageWriter<TResponse>, GrpcCall, Task> handle, bool hasOneRequest = false)
@@ -56,11 +60,11 @@ internal abstract class GrpcMethod(string service, string name)
         new StreamMethod<TRequest, TResponse>(
             service, name, parser.WithDiscardUnknownFields(true), handle, hasOneRequest);
 
-    /// <summary>Runs a call. Failures are thrown; the host makes a status of them.</summary>
+    /// <summary>Runs a call. The host converts any exception to a status.</summary>
     public abstract Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe);
 }
 
-/// <summary>One message in, one out.</summary>
+/// <summary>A method with one request and one response.</summary>
 internal sealed class UnaryMethod<TRequest, TResponse>(
     string service, string name, MessageParser<TRequest> parser,
     Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool mayLast)
@@ -88,8 +92,8 @@ internal sealed class UnaryMethod<TRequest, TResponse>(
 }
 
 /// <summary>
-/// Messages in and out as both sides like. The service reads through <see cref="MessageReader{T}"/> and writes
-/// through the pipe; when it returns, the stream ends well.
+/// A streaming method. Its handler reads from a <see cref="MessageReader{T}"/> and writes to a
+/// <see cref="MessageWriter{T}"/>. When it returns, the call ends with status OK.
 /// </summary>
 internal sealed class StreamMethod<TRequest, TResponse>(
     string service, string name, MessageParser<TRequest> parser,
@@ -106,22 +110,22 @@ internal sealed class StreamMethod<TRequest, TResponse>(
         handle(new MessageReader<TRequest>(pipe, parser), new MessageWriter<TResponse>(pipe), call);
 }
 
-/// <summary>The messages a caller sends, one after the other.</summary>
+/// <summary>Reads a call's request messages.</summary>
 internal readonly struct MessageReader<TRequest>(MessagePipe pipe, MessageParser<TRequest> parser)
     where TRequest : class, IMessage<TRequest>
 {
-    /// <summary>The next one; null when the caller sends no more.</summary>
+    /// <summary>Reads the next request; null at the end of the client's stream.</summary>
     public ValueTask<TRequest?> ReadAsync(CancellationToken cancel) => pipe.ReadAsync(parser, cancel);
 
-    /// <summary>The one and only message of a call that answers with a stream.</summary>
+    /// <summary>Reads the single request of a server-streaming call.</summary>
     public ValueTask<TRequest> ReadOnlyAsync() => pipe.ReadOnlyAsync(parser);
 }
 
-/// <summary>The messages a caller is sent. One writer at a time.</summary>
+/// <summary>Writes a call's response messages. Not thread-safe.</summary>
 internal readonly struct MessageWriter<TResponse>(MessagePipe pipe)
     where TResponse : class, IMessage<TResponse>
 {
-    /// <summary>Puts a message into the buffer; it leaves with the next flush.</summary>
+    /// <summary>Buffers a message until the next flush.</summary>
     public void Add(TResponse message) => pipe.Add(message);
 
     /// <inheritdoc cref="MessagePipe.AddEncoded"/>

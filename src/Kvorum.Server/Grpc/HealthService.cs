@@ -4,8 +4,10 @@ using Status = Kvorum.Protocol.Health.HealthCheckResponse.Types.ServingStatus;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>The gRPC project's health service: serving while the node runs and the server does not stop.</summary>
-/// <remarks>Not whether there is a leader: a supervisor that restarts nodes without a quorum helps nobody.</remarks>
+/// <summary>
+/// The standard gRPC health service. It reports SERVING while the node runs and the server is not stopping.
+/// </summary>
+/// <remarks>It ignores whether there is a leader, because restarting nodes does not restore a quorum.</remarks>
 internal sealed class HealthService(ServerContext context, IReadOnlySet<string> services)
 {
     private const string Name = "grpc.health.v1.Health";
@@ -24,7 +26,7 @@ internal sealed class HealthService(ServerContext context, IReadOnlySet<string> 
             ? new ValueTask<HealthCheckResponse>(new HealthCheckResponse { Status = Current() })
             : throw new GrpcException(GrpcStatusCode.NotFound, "unknown service");
 
-    /// <summary>Tells the status; it changes when the server stops, and the stream ends with it.</summary>
+    /// <summary>Sends the current status once, and keeps the stream open until the server stops.</summary>
     private async Task WatchAsync(
         MessageReader<HealthCheckRequest> requests, MessageWriter<HealthCheckResponse> responses, GrpcCall call)
     {

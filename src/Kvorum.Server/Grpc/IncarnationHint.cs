@@ -8,7 +8,9 @@ internal sealed class IncarnationHint
 {
     private volatile Formatted? _last;
 
-    /// <returns>Null unless the node votes: a new or wiped one may know no directory but its own.</returns>
+    /// <returns>
+    /// Null unless the node has a leader and may vote, because a new or wiped node may know only its own incarnation.
+    /// </returns>
     public string? Of(NodeStatus status)
     {
         if (status is not { Leader: not null, MayVote: true, NoVoteReason: null, Incarnations: { } identity })

@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>How a call's messages travel: as gRPC frames, or as JSON.</summary>
+/// <summary>Reads and writes a call's messages, as gRPC frames or as JSON.</summary>
 internal abstract class MessagePipe
 {
     /// <summary>The next message; null at the end of the caller's stream.</summary>
@@ -10,14 +10,16 @@ internal abstract class MessagePipe
         MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class, IMessage<TRequest>;
 
-    /// <summary>The only message of a call.</summary>
+    /// <summary>Reads the single request of a call.</summary>
     public abstract ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
         where TRequest : class, IMessage<TRequest>;
 
-    /// <summary>Puts a message into the buffer of what is to be sent.</summary>
+    /// <summary>Buffers a message until the next flush.</summary>
     public abstract void Add(IMessage message);
 
-    /// <summary>The same for a message that is the concatenation of these parts. Only gRPC takes them.</summary>
+    /// <summary>
+    /// Buffers a message that is already encoded, as the concatenation of these parts. Only gRPC pipes support it.
+    /// </summary>
     /// <param name="parts">Protobuf, without a frame header. They must not change until the flush completes.</param>
     public virtual void AddEncoded(ReadOnlyMemory<byte>[] parts) =>
         throw new NotSupportedException("Expected a pipe that sends protobuf.");

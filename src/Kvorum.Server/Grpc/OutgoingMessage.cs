@@ -6,7 +6,7 @@ namespace Kvorum.Server.Grpc;
 /// <param name="Bytes">The size of the encoding.</param>
 internal readonly record struct OutgoingMessage(IMessage? Decoded, ReadOnlyMemory<byte>[]? Parts, int Bytes)
 {
-    /// <summary>For pipes that do not send protobuf.</summary>
+    /// <summary>The message object, for pipes that do not send protobuf.</summary>
     public IMessage Message =>
         Decoded ?? throw new InvalidOperationException("Expected a message object, found its protobuf encoding.");
 }

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>Names size and limit to Kvorum's clients. Others get etcd's message, which they compare.</summary>
+/// <summary>
+/// Adds the size and the limit to a "request is too large" error for Kvorum's clients. Others get etcd's exact message,
+/// which they match.
+/// </summary>
 internal static class OversizedRequest
 {
     public static Exception Explain(Exception failure, HttpRequest request, int limit) =>

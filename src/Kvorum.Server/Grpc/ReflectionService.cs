@@ -7,8 +7,7 @@ using Kvorum.Protocol.Reflection;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// The gRPC project's reflection service, under its present and its older name: tells tools which services there are,
-/// and what their messages look like.
+/// The standard gRPC reflection service (v1 and v1alpha), which describes the services and their messages to tools.
 /// </summary>
 internal sealed class ReflectionService(IReadOnlyCollection<string> services)
 {
@@ -62,7 +61,7 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
         }
     }
 
-    /// <summary>The file, and all it builds on, so that one question is enough.</summary>
+    /// <summary>Returns a file descriptor with all its dependencies, so that one request is enough.</summary>
     private static ServerReflectionResponse File(FileDescriptor? file, string asked)
     {
         if (file is null)

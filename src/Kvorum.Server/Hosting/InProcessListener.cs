@@ -61,7 +61,8 @@ internal sealed class InProcessListener(
             _isClosed = true;
         }
 
-        await _closing.CancelAsync().ConfigureAwait(false); // Not disposed: a connection may still be on its way.
+        // Not disposed, because a concurrent ConnectAsync may still read its token.
+        await _closing.CancelAsync().ConfigureAwait(false);
         if (_host is not null)
         {
             await using var host = await _host.ConfigureAwait(false);

@@ -44,7 +44,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// <summary>The client listen URLs, with the actual port in place of port 0.</summary>
     public IReadOnlyList<Uri> ClientUrls => BoundUrls(_context.Options.ListenClientUrls);
 
-    /// <summary>The same for peers.</summary>
+    /// <summary>The peer listen URLs, with the actual port in place of port 0.</summary>
     internal IReadOnlyList<Uri> PeerUrls => _host.PeerUrls;
 
     internal InProcessListener InProcess { get; }
@@ -59,7 +59,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     internal PeerTransport Transport => _host.Transport;
 
-    /// <summary>What routes need that serve clients elsewhere.</summary>
+    /// <summary>The shared server state, for code that serves clients from another host.</summary>
     internal ServerContext Context => _context;
 
     /// <summary>Faults with the cause if the node stops on an error. A stop by the lab does not complete it.</summary>
@@ -86,8 +86,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(false);
 
     /// <summary>
-    /// Says to clients that this node stops soon, and ends their streams; all else goes on. Changes nothing once the
-    /// node stops.
+    /// Marks the node as not ready and ends client streams; other requests continue. It does nothing if the server is
+    /// already stopping.
     /// </summary>
     internal void BeginDraining()
     {
@@ -109,7 +109,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
                 .IsObsoleteAsync(note, () => Node.Status, cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Some of the client listener's URLs, with the ports chosen where they said 0.</summary>
+    /// <summary>Returns the given client listen URLs with the actual port in place of port 0.</summary>
     internal IReadOnlyList<Uri> BoundUrls(IReadOnlyList<Uri> urls) =>
         _clients is null ? [] : Listeners.UrlsOf(_clients, urls);
 
@@ -142,7 +142,10 @@ public sealed partial class KvorumServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Without these jobs, the node would go on serving those whose access has been revoked.</summary>
+    /// <summary>
+    /// Stops the node if a security job keeps failing, because it would otherwise serve clients whose access was
+    /// revoked.
+    /// </summary>
     private void StopIfUnsafe(Job job, Exception error)
     {
         var isUnsafe = job switch

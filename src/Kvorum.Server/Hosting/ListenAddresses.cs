@@ -5,12 +5,12 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server;
 
-/// <summary>The IP addresses that a listen URL stands for.</summary>
+/// <summary>Resolves listen URLs to IP endpoints.</summary>
 internal static class ListenAddresses
 {
     /// <summary>As in etcd, 0.0.0.0 and [::] both mean every address of every family that the machine has.</summary>
     /// <param name="all">
-    /// The URLs of the same host. If one takes the port on a particular IPv6 address, 0.0.0.0 leaves IPv6 to it.
+    /// All URLs of the listener. If one binds the same port on a specific IPv6 address, 0.0.0.0 binds only IPv4.
     /// </param>
     public static IEnumerable<IPEndPoint> Of(Uri url, IReadOnlyList<Uri> all)
     {
@@ -30,7 +30,9 @@ internal static class ListenAddresses
     public static Uri UrlOf(Uri url, IPEndPoint bound) =>
         new(IsWildcard(url) ? $"{url.Scheme}://{url.Host}:{bound.Port}" : $"{url.Scheme}://{bound}");
 
-    /// <summary>The first connection middleware: a dual-stack socket reports 10.0.0.1 as ::ffff:10.0.0.1.</summary>
+    /// <summary>
+    /// The first connection middleware. It converts a dual-stack socket's ::ffff:10.0.0.1 back to 10.0.0.1.
+    /// </summary>
     public static ConnectionDelegate Unmap(ConnectionDelegate next) => connection =>
     {
         connection.LocalEndPoint = Unmapped(connection.LocalEndPoint);
@@ -39,8 +41,8 @@ internal static class ListenAddresses
     };
 
     /// <summary>
-    /// Those at which others find a name. A machine's own name resolves to its link-local addresses, too: nobody else
-    /// gets them from it, and for a second or two after a network came up they cannot be listened on.
+    /// Filters out link-local addresses, unless there are no others. A machine's name resolves to them only locally,
+    /// and they cannot be bound for a second or two after the network comes up.
     /// </summary>
     public static IReadOnlyList<IPAddress> Reachable(IEnumerable<IPAddress> addresses)
     {

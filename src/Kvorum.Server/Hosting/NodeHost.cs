@@ -8,8 +8,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The node with its transport and the port where its peers reach it. Open for as long as the server runs, unless a lab
-/// closes it and opens it again from its directory.
+/// Owns the node, its transport and its peer listener. They stay open while the server runs, unless the lab closes and
+/// reopens them.
 /// </summary>
 internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open) : INodeHost
 {
@@ -24,22 +24,22 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     /// <summary>Whether there is a descriptor to spare for a connection of a peer. Set it before listening.</summary>
     public Func<SafeHandle, bool> AdmitsPeer { get; set; } = _ => true;
 
-    /// <summary>The node that there is now, or was last.</summary>
+    /// <summary>The current node, or the last one if it is closed.</summary>
     public KvorumNode Node => Now.Node;
 
     public PeerTransport Transport => Now.Transport;
 
-    /// <summary>Where it hears its peers, with the ports chosen where the URLs said 0.</summary>
+    /// <summary>The peer listen URLs, with the actual port in place of port 0.</summary>
     public IReadOnlyList<Uri> PeerUrls => Listeners.UrlsOf(Now.Peers);
 
     private Parts Now => _parts ?? throw new InvalidOperationException("The node was not opened.");
 
-    /// <summary>Opens the directory; the node runs then, and hears nobody yet.</summary>
+    /// <summary>Opens the data directory and starts the node, without listening for peers yet.</summary>
     /// <exception cref="IOException">The directory is in use, foreign, or damaged.</exception>
     public async Task OpenAsync(CancellationToken cancel) =>
         _parts = await Task.Run(open, cancel).ConfigureAwait(false);
 
-    /// <summary>The same at the server's start, where a failure also ends the lab.</summary>
+    /// <summary>Opens the node at the server's start, and disposes the lab if that fails.</summary>
     public async Task OpenFirstAsync(CancellationToken cancel)
     {
         try
@@ -54,7 +54,7 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     }
 
     /// <summary>Opens the port for peers.</summary>
-    /// <exception cref="IOException">It is busy.</exception>
+    /// <exception cref="IOException">The port is busy.</exception>
     public async Task ListenAsync(CancellationToken cancel)
     {
         Now.Peers.Run(MemberRoutes);
@@ -63,7 +63,9 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
         Now.Transport.IsListening = true;
     }
 
-    /// <summary>Hands leadership over (at most <paramref name="handOverMax"/>), then closes everything.</summary>
+    /// <summary>
+    /// Transfers leadership, waiting at most <paramref name="handOverMax"/>, and then closes everything.
+    /// </summary>
     public async Task CloseAsync(TimeSpan handOverMax)
     {
         var (node, transport, peers) = Now;

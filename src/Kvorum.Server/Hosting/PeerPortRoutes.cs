@@ -22,11 +22,13 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
         _ => PortFilter.NotServedAsync(http),
     };
 
-    /// <summary>As <see cref="RestApi"/> routes it: the host's path has lost its dot segments.</summary>
+    /// <summary>
+    /// Returns the raw path, by which <see cref="RestApi"/> routes. ASP.NET Core's path has its dot segments resolved.
+    /// </summary>
     private static string PathOf(HttpContext http) =>
         http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?')[0];
 
-    /// <summary>Needs no member token, because a node that is about to join has none.</summary>
+    /// <summary>Lists the members. It needs no member token, because a node that is about to join has none.</summary>
     private async Task GetMembersAsync(HttpContext http)
     {
         try

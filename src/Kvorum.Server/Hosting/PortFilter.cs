@@ -7,7 +7,10 @@ namespace Kvorum.Server;
 /// <summary>A connection feature that restricts what one URL of the client listener serves.</summary>
 internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
 {
-    /// <summary>A monitoring URL needs no credentials, so it must not use up the connections of clients.</summary>
+    /// <summary>
+    /// The connection limit of a monitoring URL. It needs no credentials, so it must not use up the clients'
+    /// connections.
+    /// </summary>
     public const int MonitoringConnectionsMax = 64;
 
     private int _connections;
@@ -15,10 +18,10 @@ internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
     /// <summary>Only the fixed routes of <see cref="RouteTable"/> are served.</summary>
     public bool IsMonitoringOnly { get; private init; }
 
-    /// <summary>Null if the URL serves everything.</summary>
+    /// <summary>Returns the filter for a URL; null if it serves everything.</summary>
     public static PortFilter? Of(Uri url, ClientPortOptions options)
     {
-        // By reference: URLs with port 0 are equal.
+        // Compare by reference, because different URLs with port 0 are equal.
         if (options.MetricsUrls.Contains(url, ReferenceEqualityComparer.Instance))
         {
             return new(servesGrpc: false, []) { IsMonitoringOnly = true };
@@ -30,14 +33,13 @@ internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
             : hosts.Count > 0 ? new(servesGrpc: true, hosts) : null;
     }
 
-    /// <summary>The request middleware.</summary>
     public static RequestDelegate Apply(RequestDelegate next) =>
         http => http.Features.Get<PortFilter>()?.Refuse(http) ?? next(http);
 
     public static Task NotServedAsync(HttpContext http) =>
         WriteAsync(http, StatusCodes.Status404NotFound, "Not served on this URL; use a client URL.\n");
 
-    /// <summary>The connection middleware.</summary>
+    /// <summary>Connection middleware that attaches this filter and limits monitoring connections.</summary>
     public ConnectionDelegate Mark(ConnectionDelegate next) => async connection =>
     {
         connection.Features.Set(this);

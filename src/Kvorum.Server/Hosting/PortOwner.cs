@@ -8,7 +8,7 @@ namespace Kvorum.Server;
 public static class PortOwner
 {
     /// <summary>
-    /// The most sockets and descriptors looked at: a machine with more gets a message without an owner.
+    /// The maximum number of sockets and descriptors to examine. Beyond it, the error does not name the owner.
     /// </summary>
     private const int LinesMax = 100_000;
 
@@ -28,8 +28,10 @@ public static class PortOwner
             : null;
     }
 
-    /// <summary>Binds and lets go, so that a busy port is told before the data directory is touched.</summary>
-    /// <exception cref="IOException">The address is in use or not of this machine.</exception>
+    /// <summary>
+    /// Binds and releases each port, so that a busy one is reported before the data directory is touched.
+    /// </summary>
+    /// <exception cref="IOException">The address is in use or does not belong to this machine.</exception>
     internal static void RequireFree(string option, Uri url, IEnumerable<IPEndPoint> endpoints)
     {
         foreach (var endpoint in endpoints.Where(endpoint => endpoint.Port != 0))
@@ -38,7 +40,7 @@ public static class PortOwner
             switch (error?.SocketErrorCode)
             {
                 case null or SocketError.AddressFamilyNotSupported:
-                    break; // Free; or a machine without IPv6: localhost is then its IPv4 address only.
+                    break; // The port is free, or the machine has no IPv6, in which case localhost is IPv4 only.
                 case SocketError.AddressAlreadyInUse:
                     throw new IOException(
                         $"--{option}: cannot listen on {url}: {Busy(endpoint.Port)}. Stop it or choose another port.",
@@ -49,7 +51,9 @@ public static class PortOwner
         }
     }
 
-    /// <summary>Deletes the socket file of a process that was killed, and no other file.</summary>
+    /// <summary>
+    /// Checks that a Unix socket path can be bound. It deletes a stale socket file, but no other kind of file.
+    /// </summary>
     /// <exception cref="IOException">The path is in use, or its directory is missing.</exception>
     internal static void RequireFreeSocketFile(string option, Uri url)
     {
@@ -77,11 +81,12 @@ public static class PortOwner
 
     private static bool IsStale(Socket socket, EndPoint address, string path)
     {
-        // How opening a socket is refused: ERROR_CANT_ACCESS_FILE, EOPNOTSUPP or ENXIO.
+        // Opening a socket as a file fails with ERROR_CANT_ACCESS_FILE, EOPNOTSUPP or ENXIO, depending on the system.
         var isSocket = OperatingSystem.IsWindows() ? unchecked((int)0x8007_0780) : OperatingSystem.IsMacOS() ? 102 : 6;
         try
         {
-            socket.Blocking = OperatingSystem.IsWindows(); // There, no outcome is immediate.
+            // On Windows, a non-blocking connect never completes at once.
+            socket.Blocking = OperatingSystem.IsWindows();
             socket.Connect(address);
             return false;
         }
@@ -106,17 +111,17 @@ public static class PortOwner
             using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             if (endpoint.Address.Equals(IPAddress.IPv6Any))
             {
-                socket.DualMode = true; // As the listener will be.
+                socket.DualMode = true; // Match the real listener.
             }
 
-            // Connections of a former process that linger do not count. On Windows and macOS they do not anyway, and
-            // the option would let this socket share the port with a listener.
+            // Ignore a former process's connections in TIME_WAIT. Windows and macOS do so anyway, and there the option
+            // would let this socket share the port with a listener.
             if (OperatingSystem.IsLinux())
             {
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             }
 
-            socket.Bind(endpoint); // No Listen: a child process that starts now would hold the port until its exec.
+            socket.Bind(endpoint); // Do not call Listen: a child process forked now would hold the port until its exec.
             return null;
         }
         catch (SocketException error)
@@ -129,7 +134,9 @@ public static class PortOwner
         ? $"port {port} is in use by pid {found.ProcessId} ({found.Program})"
         : $"port {port} is in use by another process (its owner could not be found)";
 
-    /// <summary>The process that listens on a TCP port; null when unknown (not Linux, or not ours to see).</summary>
+    /// <summary>
+    /// Finds the process that listens on a TCP port; null on other systems than Linux, or if it is not visible.
+    /// </summary>
     private static (int ProcessId, string Program)? Find(int port)
     {
         if (!OperatingSystem.IsLinux())

@@ -6,19 +6,20 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The caller's loggers, but the web host under us says warnings and worse only: two lines per request would cost more
-/// than the request. What it refuses goes to a <see cref="RefusalLog"/>.
+/// Wraps a logger factory so that ASP.NET Core logs only warnings and errors: its two lines per request would cost more
+/// than the request. Kestrel's rejections go to a <see cref="RefusalLog"/>.
 /// </summary>
 /// <remarks>
-/// One of its loggers says nothing at all: it has only those two lines to say, and while it is enabled, for whatever
-/// level, every request gets an activity and a scope.
+/// The logger of those two lines is disabled entirely. While it is enabled at any level, every request allocates an
+/// activity and a scope.
 /// </remarks>
 internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
 {
     private const string KestrelCategory = "Microsoft.AspNetCore.Server.Kestrel";
 
     /// <summary>
-    /// "HTTP/2 is not enabled …, TLS is not enabled": not so, for what speaks TLS or tells the two apart is ours.
+    /// The event id of Kestrel's warning "HTTP/2 is not enabled …". It is wrong here, because our own middleware
+    /// handles TLS and protocol detection.
     /// </summary>
     private const int Http2IsNotEnabled = 64;
 

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// The HTTP interface of a node: finds the route of a request by its raw target, runs it, and answers every failure as
-/// a problem. It ends the pipeline: whatever comes here is answered here.
+/// The terminal handler of the HTTP API: routes a request by its raw target, runs it, and converts every failure to a
+/// problem response.
 /// </summary>
 internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, ILoggerFactory loggers)
 {
@@ -49,7 +49,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         }
         catch (BadHttpRequestException e)
         {
-            // The host's words: a body cut short, too slow, or framed wrongly.
+            // Kestrel rejected the body as truncated, too slow or badly framed. Pass its message on.
             var problem = e.StatusCode == Problem.TooLarge.Status
                 ? Problem.TooLarge
                 : Problem.HostRefused with { Status = e.StatusCode };
@@ -57,7 +57,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         }
         catch (Exception e) when (ClientAbort.Caused(e, http))
         {
-            isAborted = true; // The caller is gone; there is nobody to answer.
+            isAborted = true; // The client has disconnected, so no response is sent.
         }
         catch (Exception e)
         {
@@ -80,7 +80,9 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
                 or StatusCodes.Status429TooManyRequests or StatusCodes.Status507InsufficientStorage,
         };
 
-    /// <summary>The dashboard, the lab and the status pages are polled, and would drown the other spans.</summary>
+    /// <summary>
+    /// Starts a span for API routes only. The dashboard, lab and status pages are polled, and would flood the traces.
+    /// </summary>
     private Activity? StartSpan(HttpContext http) =>
         RequestTarget.TryParse(http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget, out var target)
         && _router.Match(target.Path)?.Name is { } name

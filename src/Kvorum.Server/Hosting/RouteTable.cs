@@ -15,16 +15,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>The one list of everything a node answers to clients, on a port of its own or in another program.</summary>
+/// <summary>All routes that a node serves to clients, whether on its own port or embedded in an application.</summary>
 /// <param name="health">Runs the node's self-check.</param>
 internal sealed class RouteTable(ServerContext context, StatusSources sources, Func<SelfReport> health, OpenPages pages)
 {
-    /// <summary>An HTTP/1.1 caller that takes its answer more slowly is cut off.</summary>
+    /// <summary>An HTTP/1.1 client that reads its response more slowly than this is disconnected.</summary>
     private static readonly MinDataRate SlowestReader = new(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
 
     /// <summary>
-    /// Every route as one function of a request whose path begins at the node's root. It uses no routing of its
-    /// surroundings: there a route was chosen already, the one that led here.
+    /// Builds one handler for all routes, which expects paths relative to the node's root. It does not use endpoint
+    /// routing, which in an embedding application has already selected this handler.
     /// </summary>
     public RequestDelegate Build(IServiceProvider services, FaultLab? lab)
     {
@@ -50,7 +50,9 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
                 : null;
     }
 
-    /// <summary>The rows of every feature. The key routes come first, because templates are tried in order.</summary>
+    /// <summary>
+    /// Returns the REST routes of all features. The key routes come first, because templates are tried in order.
+    /// </summary>
     public RestRoute[] RestRoutes(FaultLab? lab)
     {
         var dashboard = new DashboardRoutes(context, pages);
@@ -110,7 +112,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
 
     private static Task CountAsync(HttpContext request, RequestDelegate next, RequestCounters counters)
     {
-        // HTTP/2 has no such feature. A stream that is not read waits there, alone, within its window.
+        // HTTP/2 lacks this feature. There, flow control stalls an unread stream without affecting the others.
         if (request.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = SlowestReader;

@@ -2,7 +2,9 @@ using System.Runtime.ExceptionServices;
 
 namespace Kvorum.Server;
 
-/// <summary>Runs the steps of a stop, so that one that fails keeps no port or file open.</summary>
+/// <summary>
+/// Runs all shutdown steps even if one fails, so that no port or file stays open, and keeps the first exception.
+/// </summary>
 internal sealed class Shutdown
 {
     private ExceptionDispatchInfo? _firstFailure;

@@ -6,12 +6,12 @@ using Microsoft.AspNetCore.Connections;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Buffers for the client port. Kestrel's own pools keep their peak for minutes, outside the budget; these keep a fixed
-/// amount and leave the rest to the garbage collector.
+/// Buffer pools for the client port. Kestrel's own pools retain their peak size for minutes, outside the budget. These
+/// retain a fixed amount and leave the rest to the garbage collector.
 /// </summary>
 /// <remarks>
-/// Up to half of that amount is a stock of large blocks for the sockets, so that one system call moves a large value.
-/// An idle socket holds no block, and small ones serve while the stock is empty.
+/// Up to half of that amount is a stock of large blocks for sockets, so that one system call can transfer a large
+/// value. An idle socket holds no block, and small blocks are used when the stock is empty.
 /// </remarks>
 internal sealed class BlockPools : IMemoryPoolFactory<byte>
 {
@@ -29,20 +29,27 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     private long _bytesLeft;
     private long _rentedBytes;
 
-    /// <param name="grown">Called whenever <see cref="RentedBytes"/> rises to a whole mebibyte, under any lock.</param>
+    /// <param name="grown">
+    /// Called whenever <see cref="RentedBytes"/> rises to a multiple of 1 MiB, possibly under a lock.
+    /// </param>
     public BlockPools(long pooledBytesMax, Action grown)
     {
         _stockBytesLeft = _responseBytesLeft = Math.Min(pooledBytesMax / 2, StockBytesMax);
         (_bytesLeft, _grown) = (pooledBytesMax - _stockBytesLeft, grown);
     }
 
-    /// <summary>In small blocks, whose number has no fixed limit.</summary>
+    /// <summary>The bytes rented as small blocks, whose number has no fixed limit.</summary>
     public long RentedBytes => Volatile.Read(ref _rentedBytes);
 
-    /// <summary>Streams may keep a few bytes for a long time, so they take nothing from the stock.</summary>
+    /// <summary>
+    /// Returns the pool for HTTP/2 streams. It never uses the stock of large blocks, because a stream may hold a few
+    /// bytes for a long time.
+    /// </summary>
     public static MemoryPool<byte> ForStreams(MemoryPool<byte> pool) => (pool as SocketPool)?.Streams ?? pool;
 
-    /// <summary>Whether the blocks for whole rows and responses add up to less than the stock.</summary>
+    /// <summary>
+    /// Whether the large blocks rented for rows and responses are below their limit, which equals the stock's size.
+    /// </summary>
     public static bool HasRoom(MemoryPool<byte> pool) => pool is StreamPool { HasRoom: true };
 
     public MemoryPool<byte> Create(MemoryPoolOptions? options = null) => new SocketPool(this);
@@ -84,7 +91,10 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     {
         private readonly ConcurrentQueue<Block> _free = new();
 
-        /// <summary>Kestrel would take a block for a whole row from the shared pool too, but uncounted.</summary>
+        /// <summary>
+        /// Allows large blocks. Kestrel would otherwise rent them from the shared array pool, where they are not
+        /// counted.
+        /// </summary>
         public override int MaxBufferSize => StockBlockBytes;
 
         public bool HasRoom => Volatile.Read(ref pools._responseBytesLeft) > 0;
@@ -125,7 +135,7 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         }
     }
 
-    /// <param name="free">Where it returns to; null for a block that is used once.</param>
+    /// <param name="free">The free list to return to; null for a block that is not pooled.</param>
     private sealed class Block(BlockPools pools, ConcurrentQueue<Block>? free) : IMemoryOwner<byte>
     {
         public Memory<byte> Memory { get; } = free is null ? LargeArray.Allocate(BlockBytes) : Pinned(BlockBytes);

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Kvorum.Server;
 
-/// <summary>Tells callers apart before they have authenticated.</summary>
+/// <summary>Identifies unauthenticated clients by their address.</summary>
 internal static class ClientSource
 {
     /// <summary>A randomized hash of an IPv4 address or an IPv6 /64 network.</summary>

@@ -14,10 +14,10 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
     /// <summary>Blocks are reported in steps, so that light traffic touches no shared counter.</summary>
     private const int StepBlocks = 4;
 
-    /// <summary>How long Kestrel keeps a stream that was answered before its client finished sending.</summary>
+    /// <summary>How long Kestrel keeps a stream whose response ended before the client finished sending.</summary>
     private static readonly TimeSpan StreamDrainTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Far below zero after disposal.</summary>
+    /// <summary>The number of rented blocks. Disposal sets it far below zero, which stops the counting.</summary>
     private long _blocks;
 
     public long Bytes => BytesOf(Volatile.Read(ref _blocks));
@@ -33,7 +33,7 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
     {
         if (minBufferSize > BlockPools.BlockBytes)
         {
-            return pool.Rent(minBufferSize); // A reservation covers it, or else the pool had room.
+            return pool.Rent(minBufferSize); // Large blocks are covered by a reservation or by the pool's own limit.
         }
 
         var block = new Block(this, pool.Rent(minBufferSize));

@@ -4,13 +4,15 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The backstop for memory outside the heap, for which Linux would kill the process. One thread at a time.
+/// A last defence against memory outside the managed heap, for which Linux would kill the process. Not thread-safe.
 /// </summary>
 /// <param name="measure">Returns the size of the process, and the threshold of high load.</param>
 /// <param name="releaseUnused">Collects garbage, and returns free memory to the system.</param>
 internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure, Action releaseUnused)
 {
-    /// <summary>The size after the last collection, while the process has stayed above the threshold since.</summary>
+    /// <summary>
+    /// The process size after the last collection; reset to 0 when the size falls below the threshold.
+    /// </summary>
     private long _collectedBytes;
 
     /// <summary>What connections held beyond the budget at the last collection.</summary>
@@ -23,9 +25,12 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
 
     private delegate int MallocTrim(nuint padBytes);
 
-    /// <summary>Above the runtime's threshold of high load, 90% of the container, returns all unused memory.</summary>
+    /// <summary>
+    /// Returns unused memory to the system if the process exceeds the runtime's high-load threshold, 90% of the
+    /// container.
+    /// </summary>
     /// <param name="lentBytes">What connections hold beyond the budget.</param>
-    /// <returns>What must still be freed to be a sixth below the threshold; 0 if it did nothing.</returns>
+    /// <returns>The bytes still to free to reach five sixths of the threshold; 0 if no collection ran.</returns>
     public long MakeRoom(long lentBytes)
     {
         // The memory of closed connections stays resident until the next collection.
@@ -54,7 +59,7 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
         GC.Collect(2, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var trim))
         {
-            _ = Marshal.GetDelegateForFunctionPointer<MallocTrim>(trim)(0); // glibc keeps what was freed.
+            _ = Marshal.GetDelegateForFunctionPointer<MallocTrim>(trim)(0); // Otherwise glibc retains freed memory.
         }
     }
 

@@ -4,20 +4,24 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Leaves to connections only the file descriptors that the rest of the process does not need. Thread-safe.
+/// Limits connections to the file descriptors that the rest of the process does not need. Thread-safe.
 /// </summary>
 /// <remarks>
-/// That need is measured, because it ranges from 20 descriptors to whatever an embedding application holds. Testing
-/// each number takes no descriptor itself, unlike a listing of /proc, and works on macOS too.
+/// That need is measured, because it ranges from 20 descriptors to whatever an embedding application holds. Each
+/// descriptor number is probed, which unlike listing /proc needs no descriptor and also works on macOS.
 /// </remarks>
 /// <param name="limit">The limit of open files at this moment; null for none.</param>
 /// <param name="engineFiles">Files that the engine has but opens only when it reads them, maybe all at once.</param>
 internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen, int engineFiles)
 {
-    /// <summary>Stays free for what the node opens between two measurements. Peers may take half.</summary>
+    /// <summary>
+    /// The descriptors kept free for files opened between two measurements. Peer connections may use half of them.
+    /// </summary>
     public const int SpareMax = 32;
 
-    /// <summary>A new descriptor gets the lowest free number, so none is expected behind a gap this long.</summary>
+    /// <summary>
+    /// Probing stops after this many unused numbers in a row, because new descriptors get the lowest free number.
+    /// </summary>
     private const int GapMax = 256;
 
     private readonly Lock _lock = new();
@@ -29,10 +33,12 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
     private int _others;
     private int _highest;
 
-    /// <summary>As last measured.</summary>
+    /// <summary>The open-file limit at the last measurement.</summary>
     public int Limit => Volatile.Read(ref _limit);
 
-    /// <summary>So few are free that the node's own files could use them up within a second.</summary>
+    /// <summary>
+    /// Whether so few descriptors are free that the node's own files could use them up within a second.
+    /// </summary>
     public bool IsTight
     {
         get
@@ -51,7 +57,7 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
 
     private int Free => _limit - _others - engineFiles - _accepted.Count;
 
-    /// <summary>For a node of this process.</summary>
+    /// <summary>Creates the budget for a node, based on this process's real descriptors.</summary>
     public static DescriptorBudget Of(ServerOptions options)
     {
         var engine = Path.Combine(options.DataPath, "engine");
@@ -60,14 +66,14 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
             () => FileDescriptors.Limit, FileDescriptors.IsOpen, files.Take(FileDescriptors.EngineShare).Count());
     }
 
-    /// <returns>How many client connections there is room for, including the open ones.</returns>
+    /// <returns>The number of client connections that fit, including the open ones.</returns>
     public int Measure()
     {
         lock (_lock)
         {
             Count();
 
-            // More are passing, or strangers', and must not cost a client its connection.
+            // Further peer connections are transient or from non-members, and must not displace a client.
             var peers = Math.Min(_accepted.Values.Count(connection => connection.IsPeer), ServerLimits.MembersMax);
             return Math.Max(0, Free + _accepted.Count - peers - Spare);
         }

@@ -3,8 +3,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The memory that all clients of a node share, in two <see cref="Pool"/>s. It is reserved before it is allocated. One
-/// per server; thread-safe, and without a lock while nobody waits.
+/// The memory that all clients of a node share, divided into two <see cref="Pool"/>s. Memory is reserved here before it
+/// is allocated. One per server; thread-safe, and lock-free while no request waits.
 /// </summary>
 /// <remarks>
 /// A reservation that fits its pool is granted. If it does not fit, it is granted from a reserve to a user who holds
@@ -49,10 +49,12 @@ internal sealed class MemoryBudget
 
     public TimeProvider Time { get; }
 
-    /// <summary>The reserve of each pool. Each kind of request can also have this much, whatever others hold.</summary>
+    /// <summary>The size of each pool's reserve. Each kind of request is also guaranteed this much.</summary>
     public long ReserveBytes => BytesMax / 8;
 
-    /// <summary>The largest single reservation; the minimum holds a REST page that consists of escapes.</summary>
+    /// <summary>
+    /// The largest single reservation. Its minimum fits a REST page made entirely of escaped characters.
+    /// </summary>
     public long ReservationBytesMax => Math.Max((long)(1.5 * BytesMax), 20 << 20);
 
     /// <summary>The HTTP/2 stream window: how much of its body a request can send while it waits.</summary>
@@ -63,26 +65,26 @@ internal sealed class MemoryBudget
     /// <summary>The part of <see cref="MemoryUse.Waiting"/> that is in the web server's buffers.</summary>
     public long WaitingBodyBytes => Volatile.Read(ref _waitingBodyBytes);
 
-    /// <summary>Slow clients hold memory that others need, or will need soon.</summary>
+    /// <summary>Whether memory is or will soon be short, in which case slow clients are disconnected.</summary>
     public bool IsScarce => Waiters > 0 || BytesOf(Pool.Requests) > LimitOf(Pool.Requests) / 2
         || BytesOf(MemoryUse.Bodies) > BytesMax / 4 || BytesOf(MemoryUse.Responses) > _responseBytesMax / 2;
 
-    /// <summary>What neither history nor the pool of connections occupies.</summary>
+    /// <summary>The memory that is used by neither history nor the connection pool.</summary>
     public long FreeBytes => _size.FreeBytes - BytesOf(Pool.Connections);
 
     /// <summary>
-    /// What requests, and likewise buffers, may take beyond their part of the budget. It is only a part of the free
-    /// memory, because after a burst the web server keeps its finished streams: about as much again as the connections.
+    /// The extra memory that requests, and separately buffers, may use in a burst. It is only part of the free memory,
+    /// because Kestrel then keeps the finished streams, which take about as much as the connections.
     /// </summary>
     public long BurstBytes => Math.Max(0, FreeBytes - BytesOf(Pool.Connections) - BytesMax) / 4;
 
-    /// <summary>What the pool of connections leaves to requests when it is full.</summary>
+    /// <summary>The memory left for requests when the connection pool is full.</summary>
     public long RequestBytesMin => BytesMax / 4;
 
-    /// <summary>Connections were admitted to memory that history has yet to give up.</summary>
+    /// <summary>Whether admitted connections need memory that history still occupies and must release.</summary>
     public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < BytesMax;
 
-    /// <summary>Clients hold so little that no size of the pools would delay or refuse them.</summary>
+    /// <summary>Whether clients hold so little that resizing the pools could not delay or reject them.</summary>
     private bool IsIdle => BytesOf(Pool.Connections) + BytesOf(Pool.Requests) < ReserveBytes && !AwaitsHistory;
 
     public long BytesOf(MemoryUse use) => Volatile.Read(ref _bytes[(int)use]);
@@ -92,16 +94,19 @@ internal sealed class MemoryBudget
         : BytesOf(MemoryUse.Requests) + BytesOf(MemoryUse.Operations) + BytesOf(MemoryUse.Small)
             + BytesOf(MemoryUse.Bodies) + BytesOf(MemoryUse.Responses) + BytesOf(MemoryUse.Waiting);
 
-    /// <summary>Clients take a refused stream as final, so passing requests do not reduce the other pool.</summary>
+    /// <summary>
+    /// A pool's current limit. Short-lived requests do not reduce the connection pool, because clients treat a rejected
+    /// stream as final.
+    /// </summary>
     public long LimitOf(Pool pool) => pool is Pool.Connections
         ? _size.SpareBytes - RequestBytesMin - ReserveBytes
         : RequestBytesMax(waitingBytes: BytesOf(MemoryUse.Waiting));
 
     public long RefusalsOf(MemoryUse use) => Volatile.Read(ref _refusals[(int)use]);
 
-    /// <summary>Follows what the node's state leaves to clients.</summary>
-    /// <param name="spareBytes">Once optional history has given way.</param>
-    /// <param name="freeBytes">Now.</param>
+    /// <summary>Resizes the pools to the memory that the node's state leaves for clients.</summary>
+    /// <param name="spareBytes">The memory available once optional history is trimmed.</param>
+    /// <param name="freeBytes">The memory available now.</param>
     /// <param name="bufferBytes">The web server's buffers that no reservation covers.</param>
     public void Resize(long spareBytes, long freeBytes, long bufferBytes)
     {
@@ -111,20 +116,25 @@ internal sealed class MemoryBudget
         Grant();
     }
 
-    /// <summary>Ends once the size of the pools matters to a client. One caller at a time.</summary>
+    /// <summary>
+    /// Completes once clients hold enough memory for the pools' size to matter. One caller at a time.
+    /// </summary>
     public Task WaitForDemandAsync()
     {
         TaskCompletionSource demand = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        Interlocked.Exchange(ref _demand, demand); // A reservation either sees it, or is seen below.
+        // A full fence: a concurrent reservation either sees the new task or is seen by the check below.
+        Interlocked.Exchange(ref _demand, demand);
         NoteDemand();
         return demand.Task;
     }
 
-    /// <param name="heldBytes">What the caller holds of this use already; only a holder passes those who wait.</param>
+    /// <param name="heldBytes">
+    /// The bytes that the caller already holds for this use. Only a caller that holds some may bypass the queue.
+    /// </param>
     public bool TryReserve(MemoryUse use, long bytes, Tenant tenant, long heldBytes = 0) =>
         TryTake(use, bytes, tenant, heldBytes, isFirst: heldBytes > 0 || QueueOf(use) is not { Count: > 0 });
 
-    /// <summary>Waits for a large body or response. After a failure nothing is reserved.</summary>
+    /// <summary>Waits to reserve memory for a large body or response. On failure nothing is reserved.</summary>
     /// <param name="waitingBytes">What the caller occupies while it waits.</param>
     /// <exception cref="OverloadedException">Too many wait, or the memory did not become free in time.</exception>
     public async Task ReserveAsync(
@@ -162,8 +172,10 @@ internal sealed class MemoryBudget
         }
     }
 
-    /// <summary>Follows a reservation in the pool of connections, before its memory is allocated.</summary>
-    /// <returns>False if history did not give way in time.</returns>
+    /// <summary>
+    /// Waits until history has released the memory for a reservation in the connection pool. Call it before allocating.
+    /// </summary>
+    /// <returns>False on timeout.</returns>
     public async ValueTask<bool> WaitForHistoryAsync(Tenant tenant, TimeSpan waitMax, CancellationToken cancel)
     {
         if (!AwaitsHistory || IsRootsReserve(Pool.Connections, tenant))
@@ -183,7 +195,7 @@ internal sealed class MemoryBudget
         return !AwaitsHistory;
     }
 
-    /// <summary>Counts memory that cannot be refused.</summary>
+    /// <summary>Reserves memory unconditionally, even beyond the limit.</summary>
     public void Overdraw(MemoryUse use, long bytes, Tenant? tenant = null)
     {
         Interlocked.Add(ref _bytes[(int)use], bytes);
@@ -210,7 +222,7 @@ internal sealed class MemoryBudget
     public void CountAbort(MemoryUse use, Tenant tenant, string? cause = null) => Shortages.CountRefusal(
         cause is null ? Refuse(use).Resource : LoadResource.Connections, tenant.Name, cause: cause);
 
-    /// <summary>Whether a user may go on although a pool is full.</summary>
+    /// <summary>Whether a user may draw on the reserve of a full pool.</summary>
     public bool MayUseReserve(Pool pool, Tenant tenant)
     {
         var (rank, held, used) = (tenant.Rank, tenant.BytesOf(pool), BytesOf(pool));
@@ -224,7 +236,7 @@ internal sealed class MemoryBudget
             return false;
         }
 
-        // Connections are closed only once the reserve is used up, so that the admission to it may go further.
+        // Connections are closed only once one reserve is used up, so admission may go up to twice that.
         var reserve = pool is Pool.Connections ? 2 * ReserveBytes : ReserveBytes;
         var most = 3 * held > used ? 0 : Tenants.MostHeldOf(pool, used);
         var isOwed = most > 2 * held || (pool is Pool.Connections && Tenants.Anonymous.BytesOf(pool) > ReserveBytes);
@@ -233,7 +245,9 @@ internal sealed class MemoryBudget
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
 
-    /// <summary>Requests that wait do not grow, so they may also take the rest of the free memory.</summary>
+    /// <summary>
+    /// The limit of the request pool. Waiting requests do not grow, so they may also use the rest of the free memory.
+    /// </summary>
     private long RequestBytesMax(long waitingBytes) => Math.Clamp(
         FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes + Math.Min(waitingBytes, 3 * BurstBytes));
 
@@ -273,14 +287,15 @@ internal sealed class MemoryBudget
 
     private bool Fits(MemoryUse use, long usedBytes, long bytes, long heldBytes)
     {
-        // No kind of request can starve another, and an outsized body or response is served on its own.
+        // Each kind of request has a guaranteed share, so none starves, and an outsized body or response can be served
+        // alone.
         var ownBytes = use is MemoryUse.Responses ? _responseBytesMax / 6 : ReserveBytes; // Equal by default.
         if (usedBytes - heldBytes < ownBytes && use is not (MemoryUse.Connections or MemoryUse.Streams))
         {
             return true;
         }
 
-        // More large payloads at once would not be served faster. They also leave room for small requests.
+        // Large payloads have lower limits: more at once would not be faster, and small requests need space too.
         var (total, limit) = (BytesOf(use.Pool()) + bytes, LimitOf(use.Pool()));
         return use switch
         {

@@ -3,10 +3,10 @@ namespace Kvorum.Server;
 /// <summary>The two pools of the <see cref="MemoryBudget"/>.</summary>
 internal enum Pool
 {
-    /// <summary>What clients keep for as long as they like.</summary>
+    /// <summary>Long-lived memory: connections, streams and watchers.</summary>
     Connections,
 
-    /// <summary>What requests hold until they end.</summary>
+    /// <summary>Short-lived memory, which requests hold until they end.</summary>
     Requests,
 }
 
@@ -25,7 +25,7 @@ internal enum MemoryUse
     /// <summary>The fixed cost of requests in progress.</summary>
     Requests,
 
-    /// <summary>The same for health checks, metrics and snapshot downloads.</summary>
+    /// <summary>The fixed cost of health checks, metrics requests and snapshot downloads.</summary>
     Operations,
 
     /// <summary>Bodies and responses up to <see cref="MemoryCosts.SmallPayloadBytes"/>, and renewals.</summary>

@@ -19,24 +19,26 @@ internal sealed class OpenConnection(
     /// <summary>The cost of the connection itself.</summary>
     public long Bytes => bytes;
 
-    /// <summary>With its streams and watchers.</summary>
+    /// <summary>The cost of the connection including its streams and watchers.</summary>
     public long HeldBytes => bytes + Volatile.Read(ref _keptBytes);
 
     /// <summary>Later connections have higher numbers.</summary>
     public long Number { get; init; }
 
-    /// <summary>Stands for its client's address.</summary>
+    /// <summary>A hash of the client's address.</summary>
     public uint Source { get; init; }
 
     public Tenant Owner { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = owner;
 
-    /// <summary>It arrived when there was no room, and is closed soon unless its owner is entitled to some.</summary>
+    /// <summary>
+    /// Whether the connection exceeded the capacity. It is closed soon unless its owner may use the reserve.
+    /// </summary>
     public bool IsTemporary { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <summary>The limit on the number of connections that it ran into; null for none.</summary>
+    /// <summary>A description of the connection limit that was hit; null if none was.</summary>
     public string? Shortage { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <summary>What its end will free, once the node has begun to close it; else 0.</summary>
+    /// <summary>The bytes that closing will free; 0 unless the node is closing the connection.</summary>
     public long ClosingBytes { get; set; }
 
     public void AddKept(long keptBytes) => Interlocked.Add(ref _keptBytes, keptBytes);
@@ -49,7 +51,9 @@ internal sealed class OpenConnection(
         }
     }
 
-    /// <summary>One request at a time is always admitted: it may be a probe, or root's login.</summary>
+    /// <summary>
+    /// Claims the connection's one exemption from the budget, which ensures that a probe or root's login gets through.
+    /// </summary>
     public bool TryExemptRequest() => Interlocked.Exchange(ref _hasExemptRequest, 1) == 0;
 
     public void EndExemptRequest() => Volatile.Write(ref _hasExemptRequest, 0);

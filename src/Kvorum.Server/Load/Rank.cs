@@ -1,12 +1,12 @@
 namespace Kvorum.Server;
 
-/// <summary>What a <see cref="Tenant"/> may claim when a pool is full.</summary>
+/// <summary>The priority of a <see cref="Tenant"/> when a pool is full.</summary>
 internal enum Rank
 {
     /// <summary>Authentication is off, so callers cannot be told apart: first come, first served.</summary>
     Unranked,
 
-    /// <summary>Its connections give way to those of any user.</summary>
+    /// <summary>An unauthenticated client, whose connections are closed before any user's.</summary>
     Anonymous,
 
     User,

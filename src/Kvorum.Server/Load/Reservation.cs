@@ -4,8 +4,8 @@ namespace Kvorum.Server;
 /// The memory of one request's body or response. All sizes are totals, not increments. Thread-safe, because a read
 /// may still run on the node after its request has ended.
 /// </summary>
-/// <param name="largeUse">Where it counts once it is not small.</param>
-/// <param name="waitMax">How long it waits before it is refused.</param>
+/// <param name="largeUse">The category to charge once the reservation is no longer small.</param>
+/// <param name="waitMax">The longest wait for memory before the request is rejected.</param>
 internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenant tenant, TimeSpan waitMax)
 {
     private readonly Lock _lock = new();
@@ -52,7 +52,7 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
         Replace(bytes);
     }
 
-    /// <summary>Takes this size whatever the budget holds.</summary>
+    /// <summary>Sets the reservation to this size unconditionally, even beyond the limit.</summary>
     public void Overdraw(long bytes)
     {
         budget.Overdraw(largeUse, bytes, tenant);
@@ -72,7 +72,7 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
         }
     }
 
-    /// <summary>The failure of a request that cannot have this size.</summary>
+    /// <summary>Returns the exception for a request that cannot reserve this size.</summary>
     public Exception Refuse(long bytes) => bytes > budget.ReservationBytesMax
         ? new ExceedsBudgetException(budget.ReservationBytesMax)
         : budget.Refuse(largeUse);

@@ -7,10 +7,10 @@ namespace Kvorum.Server;
 /// <summary>Counts waits and refusals by resource, and logs them by resource and user. Thread-safe.</summary>
 internal sealed partial class Shortages(ILogger logger, TimeProvider time)
 {
-    /// <summary>Further combinations of a resource and a user are only counted.</summary>
+    /// <summary>The maximum resource and user pairs that are tracked. Further ones are only counted.</summary>
     private const int RecentMax = 100;
 
-    /// <summary>How long one is listed, and how often it is logged.</summary>
+    /// <summary>How long a shortage stays listed, and the minimum interval between its log lines.</summary>
     private static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(1);
 
     private readonly long[] _waits = new long[Enum.GetValues<LoadResource>().Length];
@@ -48,7 +48,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
                 _recent.Remove(kind);
                 if (entry.Count > entry.LoggedCount)
                 {
-                    Log(kind, Describe(kind, entry)); // The total of a burst.
+                    Log(kind, Describe(kind, entry)); // Log the burst's final count.
                 }
             }
 
@@ -116,7 +116,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
 
     private sealed class Entry
     {
-        /// <summary>Since it last was absent for a minute.</summary>
+        /// <summary>The occurrences since the last pause of a minute.</summary>
         public long Count { get; set; }
 
         public long LastAt { get; set; }

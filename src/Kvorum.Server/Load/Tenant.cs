@@ -14,7 +14,7 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time)
 
     public Rank Rank => rank();
 
-    /// <summary>For its quota on the request rate.</summary>
+    /// <summary>The token bucket for the user's request rate quota.</summary>
     public RateLimit Rate { get; } = new(time);
 
     public long Bytes => BytesOf(Pool.Connections) + BytesOf(Pool.Requests);

@@ -4,8 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Who does and holds what on this node. It has a row for each existing user who has made a request, so the limit on
-/// users bounds it. Thread-safe; requests take no lock.
+/// Tracks each user's requests and resources on this node. It has one row per existing user who has made a request, so
+/// the limit on users bounds it. Thread-safe; requests take no lock.
 /// </summary>
 internal sealed class TenantLedger
 {
@@ -34,7 +34,7 @@ internal sealed class TenantLedger
     public Tenant Of(AuthUser user) => _users.GetOrAdd(
         user.Name, static (name, ledger) => new Tenant(name, () => ledger.RankOf(name), ledger._time), this);
 
-    /// <summary>Sorted by name, so the anonymous row is first.</summary>
+    /// <summary>Returns each user's load, sorted by name with the anonymous row first.</summary>
     public IReadOnlyList<UserLoad> Load()
     {
         lock (_lock)
@@ -51,7 +51,9 @@ internal sealed class TenantLedger
         }
     }
 
-    /// <summary>What the largest holder has of a pool. Anonymous callers and deleted users count as one.</summary>
+    /// <summary>
+    /// Returns the most that any one user holds of a pool. Anonymous callers and deleted users count as one.
+    /// </summary>
     public long MostHeldOf(Pool pool, long usedBytes)
     {
         var (most, others) = (0L, usedBytes);
@@ -64,7 +66,7 @@ internal sealed class TenantLedger
         return Math.Max(most, others);
     }
 
-    /// <summary>Called more often than once a second.</summary>
+    /// <summary>Samples the request counters when due. It is called more than once a second.</summary>
     public void Tick()
     {
         lock (_lock)
@@ -83,7 +85,7 @@ internal sealed class TenantLedger
         }
     }
 
-    /// <summary>What a deleted user still holds is treated like an anonymous caller's.</summary>
+    /// <summary>Returns a user's rank. A deleted user ranks as anonymous.</summary>
     private Rank RankOf(string name) => _auth() is not { IsEnabled: true } state
         ? Rank.Unranked
         : state.FindUser(name) is not { } user ? Rank.Anonymous

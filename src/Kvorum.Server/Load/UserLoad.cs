@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>What one user does and holds on this node.</summary>
+/// <summary>One user's requests and resources on this node.</summary>
 /// <param name="User">Empty for anonymous callers, and for all callers while authentication is off.</param>
 /// <param name="RequestsPerSecond">Over the last five to ten seconds.</param>
 /// <param name="Requests">Since the process started, including those refused. Creating a watcher counts too.</param>

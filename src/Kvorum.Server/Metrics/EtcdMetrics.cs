@@ -4,7 +4,8 @@ using Kvorum.Server.Etcd;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The same under the names that etcd's dashboards and tools ask for. What is not measured here has no name here.
+/// Writes metrics under the names that etcd's dashboards and tools expect. Those that Kvorum does not measure are
+/// omitted.
 /// </summary>
 internal static class EtcdMetrics
 {
@@ -33,7 +34,7 @@ internal static class EtcdMetrics
             "etcd_mvcc_db_total_size_in_use_in_bytes",
             "Bytes that count toward the quota.", status.DataBytes);
 
-        // Not 0 for no quota: etcd's alert rules divide by it.
+        // An unlimited quota is not reported as 0, because etcd's alert rules divide by it.
         page.Gauge(
             "etcd_server_quota_backend_bytes", "Storage quota in bytes; 2^63 if unlimited.", status.EngineBytesMax);
         page.Gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", status.KeyCount);

@@ -2,7 +2,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>Where leadership belongs, and why it moved.</summary>
+/// <summary>Writes the leader priority and the counts of automatic leadership transfers.</summary>
 internal static class LeaderMetrics
 {
     private static readonly (LeaderMoveReason Reason, string Label)[] Reasons =

@@ -3,7 +3,9 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
-/// <summary>Everything a node tells Prometheus. Names are an interface: they are added to, never changed.</summary>
+/// <summary>
+/// Writes all of a node's Prometheus metrics. Their names are a public interface: add new ones, but never rename any.
+/// </summary>
 internal static class MetricsPage
 {
     private static readonly NodeRole[] Roles = Enum.GetValues<NodeRole>();

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>A mirror for Prometheus; nothing on a node without one.</summary>
+/// <summary>Writes the Redis mirror's metrics, if the node has a mirror.</summary>
 internal static class MirrorMetrics
 {
     private static readonly MirrorState[] States = Enum.GetValues<MirrorState>();

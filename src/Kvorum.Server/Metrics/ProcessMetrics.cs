@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Kvorum.Server;
 
-/// <summary>The process and its runtime, under the names Prometheus users know.</summary>
+/// <summary>Writes process and runtime metrics under their conventional Prometheus names.</summary>
 internal static class ProcessMetrics
 {
     public static void Write(PrometheusWriter page, DateTimeOffset startedAt)

@@ -72,7 +72,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         Buckets(name, durations, []);
     }
 
-    /// <summary>The samples of one histogram of several under the same header.</summary>
+    /// <summary>Writes one labelled histogram without a header, so that several can share one.</summary>
     public void Buckets(
         string name, DurationHistogram durations, params ReadOnlySpan<(string Name, string Value)> labels) =>
         Buckets(name, DurationHistogram.BoundsMicroseconds, durations.Counts, durations.SumMicroseconds, labels);
@@ -93,7 +93,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         }
 
         Sample(name + "_sum", sumMicroseconds / MicrosecondsPerSecond, labels);
-        Sample(name + "_count", total, labels); // Of the buckets just read, so that the two agree.
+        Sample(name + "_count", total, labels); // Use the total of the buckets just read, so that both agree.
     }
 
     private void Text(string text)

@@ -8,10 +8,12 @@ namespace Kvorum.Server;
 /// <summary>The limits and use of quotas. Only root creates quotas, so no client can add a time series.</summary>
 internal static class QuotaMetrics
 {
-    /// <summary>Anybody may ask for the page, so its size is bounded. The fullest quotas come first.</summary>
+    /// <summary>
+    /// The size limit of these metrics, which need no authentication. The fullest quotas are written first.
+    /// </summary>
     public const int CharactersMax = 1 << 20;
 
-    /// <summary>A sample without the value of its first label.</summary>
+    /// <summary>The approximate length of a sample line, excluding the prefix or user name.</summary>
     private const int SampleCharacters = 64;
 
     public static void Write(PrometheusWriter page, RequestGate gate)
@@ -52,7 +54,10 @@ internal static class QuotaMetrics
         .Where(limit => limit.Max is not null)
         .Select(limit => new Series(quota, limit.Name, limit.Max ?? 0, used(limit.Name)));
 
-    /// <summary>A label must be UTF-8 and unique, so %, control characters and other bytes become %XX.</summary>
+    /// <summary>
+    /// Returns a quota's label value. It must be unique UTF-8, so a prefix's %, control characters and invalid bytes
+    /// become %XX.
+    /// </summary>
     private static string LabelOf(Quota quota)
     {
         if (quota is not PrefixQuota { Prefix.Span: var rest })

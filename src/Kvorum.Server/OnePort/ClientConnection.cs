@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Kvorum.Server.OnePort;
 
-/// <summary>A client's connection as Kestrel sees it: it ends the way a connection to etcd does.</summary>
+/// <summary>Wraps a client connection so that a half-close behaves as it does with etcd.</summary>
 /// <remarks>
 /// Kestrel treats a client's FIN as a failure: it drops the response and often resets the connection. Here a client
 /// that half-closes still gets the response to a GET and the end of its watch; any other request is canceled at once,
@@ -27,7 +27,9 @@ internal sealed class ClientConnection : ConnectionContext
         ConnectionClosed = closed;
     }
 
-    /// <summary>Begins with the client's address, because Kestrel's log events carry nothing else about it.</summary>
+    /// <summary>
+    /// The connection id. It starts with the client's address, because Kestrel's log events carry only the id.
+    /// </summary>
     public override string ConnectionId { get; set; }
 
     public override IDuplexPipe Transport { get; set; }
@@ -51,7 +53,10 @@ internal sealed class ClientConnection : ConnectionContext
         await next(connection).ConfigureAwait(false);
     };
 
-    /// <summary>The first request middleware. HTTP/2 reads all the time, and so notices a FIN by itself.</summary>
+    /// <summary>
+    /// The first request middleware: cancels HTTP/1.1 requests other than GET and HEAD on a FIN. HTTP/2 reads
+    /// continuously, and so detects a FIN itself.
+    /// </summary>
     public static RequestDelegate CancelOnClose(RequestDelegate next) => http =>
         HttpProtocol.IsHttp2(http.Request.Protocol) || HttpMethods.IsGet(http.Request.Method)
         || HttpMethods.IsHead(http.Request.Method)
@@ -85,7 +90,10 @@ internal sealed class ClientConnection : ConnectionContext
         _socket, ConnectionLimits.KeepAliveIdleSeconds, ConnectionLimits.KeepAliveIntervalSeconds,
         ConnectionLimits.KeepAliveProbesMax);
 
-    /// <summary>Asks the socket, since a reader can see the end of input before the token is canceled.</summary>
+    /// <summary>
+    /// Whether the client has sent a FIN. It polls the socket, because a reader can see the end of input before the
+    /// token is canceled.
+    /// </summary>
     private bool HasClientClosed()
     {
         try

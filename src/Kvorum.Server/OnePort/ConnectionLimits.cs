@@ -1,9 +1,11 @@
 namespace Kvorum.Server.OnePort;
 
-/// <summary>When a client's connection is given up. As with etcd, being idle is no reason.</summary>
+/// <summary>The timeouts after which a client connection is closed. As in etcd, idle connections stay open.</summary>
 internal static class ConnectionLimits
 {
-    /// <summary>Silence before the first TCP keep-alive probe. With the probes, a lost host takes a minute.</summary>
+    /// <summary>
+    /// The idle time before the first TCP keep-alive probe. Including the probes, a dead host is detected in a minute.
+    /// </summary>
     public const int KeepAliveIdleSeconds = 30;
 
     public const int KeepAliveIntervalSeconds = 5;
@@ -13,8 +15,8 @@ internal static class ConnectionLimits
     public const int BodyBytesPerSecondMin = 240;
 
     /// <summary>
-    /// Silence before an HTTP/2 ping, which finds a client that vanished behind a proxy. It is long because the
-    /// client's process must respond, and may only be paused.
+    /// The idle time before an HTTP/2 ping, which detects a client that vanished behind a proxy. It is long because the
+    /// client's process must respond itself, and might merely be paused.
     /// </summary>
     public static readonly TimeSpan PingDelay = TimeSpan.FromMinutes(4);
 

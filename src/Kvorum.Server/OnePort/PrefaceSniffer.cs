@@ -8,14 +8,13 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace Kvorum.Server.OnePort;
 
 /// <summary>
-/// Lets one port without TLS speak HTTP/1.1 and HTTP/2: looks at the first bytes of a connection, takes none of them,
-/// and tells Kestrel which of the two it is.
+/// Serves both HTTP/1.1 and HTTP/2 on one plaintext port. It peeks at a connection's first bytes and selects the
+/// protocol for Kestrel.
 /// </summary>
 /// <remarks>
-/// Kestrel chooses by TLS's protocol negotiation only; without TLS it takes every connection for HTTP/1.1. A client
-/// that knows it speaks HTTP/2 begins with a preface (RFC 9113 §3.4), which no HTTP/1.1 request begins with. For such
-/// a connection this stands in for the negotiation's outcome. So nothing on this port may ask whether a request came
-/// over TLS; ask the listener.
+/// Kestrel selects the protocol only by ALPN, and assumes HTTP/1.1 without TLS. An HTTP/2 client starts with a preface
+/// (RFC 9113 §3.4) that no HTTP/1.1 request matches, and for it this class fakes the ALPN result. A request's TLS
+/// feature is therefore unreliable on this port; check the listener instead.
 /// </remarks>
 internal static class PrefaceSniffer
 {
@@ -23,7 +22,7 @@ internal static class PrefaceSniffer
 
     /// <summary>Runs before Kestrel's own handling of a connection.</summary>
     /// <param name="next">Kestrel.</param>
-    /// <param name="firstBytesTimeout">How long a connection may say nothing before it is closed.</param>
+    /// <param name="firstBytesTimeout">How long a new connection may stay silent before it is closed.</param>
     public static ConnectionDelegate Use(ConnectionDelegate next, TimeSpan firstBytesTimeout, RefusalLog refusals) =>
         connection => SniffAsync(connection, next, firstBytesTimeout, refusals);
 
@@ -32,7 +31,7 @@ internal static class PrefaceSniffer
     {
         if (await BeginsWithPrefaceAsync(connection, timeout, refusals).ConfigureAwait(false) is not { } isHttp2)
         {
-            return; // It closed, or said nothing in time: there is nobody to answer.
+            return; // The connection closed or timed out.
         }
 
         if (isHttp2)
@@ -44,7 +43,7 @@ internal static class PrefaceSniffer
         await next(connection).ConfigureAwait(false);
     }
 
-    /// <returns>Null when there will be no first bytes.</returns>
+    /// <returns>Null if the connection closes or times out first.</returns>
     private static async ValueTask<bool?> BeginsWithPrefaceAsync(
         ConnectionContext connection, TimeSpan timeout, RefusalLog refusals)
     {
@@ -85,7 +84,7 @@ internal static class PrefaceSniffer
                 return null;
             }
 
-            // Nothing is taken. Undecided: all was looked at, so that the next read waits for more.
+            // Consume nothing. If undecided, mark all as examined, so that the next read waits for more.
             var isUndecided = verdict is null && !read.IsCompleted;
             input.AdvanceTo(read.Buffer.Start, isUndecided ? read.Buffer.End : read.Buffer.Start);
             if (!isUndecided)
@@ -95,7 +94,7 @@ internal static class PrefaceSniffer
         }
     }
 
-    /// <returns>Null while the bytes could become either.</returns>
+    /// <returns>Whether the bytes are the HTTP/2 preface; null if more are needed to decide.</returns>
     private static bool? Judge(in ReadOnlySequence<byte> received)
     {
         Span<byte> first = stackalloc byte[Preface.Length];

@@ -12,11 +12,13 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
 
     private readonly RepeatedReason _reasons = new(time);
 
-    /// <summary>Whether a category reports refusals at debug level. Neither logs anything per good request.</summary>
+    /// <summary>
+    /// Whether a category reports rejections at debug level. These two log nothing for valid requests.
+    /// </summary>
     public static bool NeedsDebug(string category) =>
         category is "Microsoft.AspNetCore.Server.Kestrel.BadRequests" or "Microsoft.AspNetCore.Server.Kestrel.Http2";
 
-    /// <summary>Takes one of Kestrel's events; false if it is not a refusal.</summary>
+    /// <summary>Logs a Kestrel event if it is a rejection, and returns whether it was.</summary>
     public bool TryTake<TState>(EventId id, TState state, Exception? error)
     {
         var reason = id.Name switch
@@ -47,7 +49,7 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
     {
         var line = string.Concat(reason.Take(ReasonCharactersMax).Select(one => char.IsControl(one) ? '?' : one));
 
-        // Stream ids and lengths do not make a reason new.
+        // Ignore digits, such as stream ids and lengths, when suppressing repeats.
         if (_reasons.IsWorthLogging(string.Concat(line.Where(one => !char.IsAsciiDigit(one)))))
         {
             logger.RequestRefused(address ?? "an unknown address", line.TrimEnd('.'));

@@ -25,12 +25,12 @@ internal static class ReusedStream
             {
                 try
                 {
-                    // After a reset by the client, the mark may be true. A second entry in the queue does no harm.
+                    // After a client reset the writer may really be queued, but queueing it twice is harmless.
                     Volatile.Write(ref IsScheduled(OutputOf(http.Features)), false);
                 }
                 catch (Exception e) when (e is MissingMemberException or TypeLoadException or InvalidCastException)
                 {
-                    Volatile.Write(ref isKnownKestrel, false); // An application may bring a later version.
+                    Volatile.Write(ref isKnownKestrel, false); // An embedding application may use a later Kestrel.
                 }
             }
 

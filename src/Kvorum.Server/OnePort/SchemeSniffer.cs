@@ -2,10 +2,12 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server.OnePort;
 
-/// <summary>Serves a port that is listed with and without TLS, by the first byte of each connection.</summary>
+/// <summary>Serves TLS and plaintext on one port, choosing by each connection's first byte.</summary>
 internal static class SchemeSniffer
 {
-    /// <summary>The content type of a handshake record (RFC 8446 §5.1). No plaintext protocol here begins so.</summary>
+    /// <summary>
+    /// The first byte of a TLS handshake (RFC 8446 §5.1). None of our plaintext protocols starts with it.
+    /// </summary>
     private const byte Handshake = 22;
 
     public static ConnectionDelegate Choose(ConnectionDelegate plain, ConnectionDelegate secure) => async connection =>
