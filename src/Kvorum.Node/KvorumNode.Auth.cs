@@ -21,12 +21,17 @@ public sealed partial class KvorumNode
     public Task<bool> AreLeasedKeysReadableAsync(AuthUser user, CancellationToken cancel) =>
         AskApplierAsync(machine => machine.AreLeasedKeysReadable(user), cancel);
 
-    /// <summary>The log does not reach the entry that added this node, or readmitted it after a loss of data.</summary>
-    /// <remarks>The identity remembers a loss for good; only the membership records the readmission.</remarks>
+    /// <summary>
+    /// Whether the log lacks the entry that added this node, or that readmitted it after a data loss.
+    /// </summary>
+    /// <remarks>The identity file records a loss permanently, so only the membership shows the readmission.</remarks>
     private bool IsIncomplete(RaftNode raft) => (!_recovery.Directory.Identity.MayVote && !raft.MayVote)
         || (_options.IsJoining && !raft.Membership.Contains(raft.Node) && !raft.Membership.WasRemoved(raft.Node));
 
-    /// <summary>This node may lag, and a new cluster raises its version just after its first election.</summary>
+    /// <summary>
+    /// Catches up and waits for a pending upgrade, then proposes the command if the cluster version supports it. This
+    /// node may lag, and a new cluster raises its version just after its first election.
+    /// </summary>
     private async Task<CommandResult> ProposeOnceSupportedAsync(
         Command command, ProposalTimeline? timeline, int version, string feature, TimeSpan timeout,
         CancellationToken cancel)
@@ -42,7 +47,10 @@ public sealed partial class KvorumNode
             .ConfigureAwait(false);
     }
 
-    /// <summary>A retry skips the permission check, but rows that its session did not keep are a new read.</summary>
+    /// <summary>
+    /// Whether a retry may read result rows again that its session did not cache. Retries skip the permission check, so
+    /// this new read needs its own.
+    /// </summary>
     private bool MayRereadRows(Command command) =>
         command is not { Session: not null, Identity: { IsTrusted: false } sender } || !CommandCost.NeedsView(command)
         || Auth.FindUser(sender.User)?.Permits(command) == true;

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>What a node that lags or is impaired refuses, and what it has the leader do instead.</summary>
+/// <summary>Relays lease renewals from a lagging or impaired follower to the leader, and serves them there.</summary>
 public sealed partial class KvorumNode
 {
     private readonly ImpairmentJudge _judge;
@@ -31,7 +31,7 @@ public sealed partial class KvorumNode
             return;
         }
 
-        // A failure gets no response: the follower asks again, until its caller's time is up.
+        // No response is sent on failure. The follower retries until its caller's deadline.
         var timeout = TimeSpan.FromTicks(_options.TickInterval.Ticks * _judge.LimitTicks);
         var applied = _board.Current.Role is NodeRole.Leader ? TrySubmit(renewal, timeout) : null;
         _ = applied?.ContinueWith(

@@ -2,7 +2,9 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Transactions that read, leases, watchers: what is asked of the applied state beside ranges.</summary>
+/// <summary>
+/// Queries of the applied state other than range reads: read-only transactions, leases, captures and watches.
+/// </summary>
 public sealed partial class KvorumNode
 {
     public long Revision => _recovery.Machine.Engine.Revision;
@@ -71,10 +73,10 @@ public sealed partial class KvorumNode
 
     public async Task<NodeCapture> CaptureAsync(CancellationToken cancel)
     {
-        var running = _running ?? throw new NoLeaderException(); // Its log is being mended.
+        var running = _running ?? throw new NoLeaderException(); // The log is being repaired.
         if (IsOutdated && !_restart.NeedsReadIndex)
         {
-            await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false); // It needs no leader for that.
+            await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false); // The replay needs no leader.
         }
 
         if (!IsAuthKnown || IsOutdated)
@@ -99,7 +101,7 @@ public sealed partial class KvorumNode
         }
         catch (OperationCanceledException)
         {
-            // The answer comes all the same, and keeps memory until somebody lets go of it.
+            // The capture is still created, and holds memory until it is disposed.
             _ = pending.Task.ContinueWith(
                 static late => late.Result.Dispose(), CancellationToken.None,
                 TaskContinuationOptions.OnlyOnRanToCompletion | TaskContinuationOptions.ExecuteSynchronously,
@@ -134,11 +136,11 @@ public sealed partial class KvorumNode
         _running?.Applier.Renewals.OnChanged(change);
     });
 
-    /// <summary>Completes when this node has applied all that was committed when it was asked.</summary>
+    /// <summary>Completes when this node has applied every entry that was committed before the call.</summary>
     private Task<RangeResult> ConfirmAsync(TimeSpan timeout, CancellationToken cancel) =>
         ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
 
-    /// <summary>A view for callers, unless an alarm says that it may be wrong.</summary>
+    /// <summary>Opens a view of the state, or throws if the CORRUPT alarm is raised.</summary>
     private IEngineView OpenSoundView()
     {
         if (_readable.IsCorrupt())
@@ -149,7 +151,7 @@ public sealed partial class KvorumNode
         return _readable.TryOpenView() ?? throw new NodeStoppedException(Asked);
     }
 
-    /// <summary>Looks something up in the state machine, on the thread that alone may do so.</summary>
+    /// <summary>Runs a query of the state machine on the applier's thread, which owns it.</summary>
     internal Task<T> AskApplierAsync<T>(Func<KvMachine, T> question, CancellationToken cancel) =>
         AskApplierAsync(new ApplierQuestion<T>(question), cancel);
 
@@ -157,7 +159,7 @@ public sealed partial class KvorumNode
     {
         if (_running is not { } running)
         {
-            return Task.FromException<T>(new NoLeaderException()); // Its log is being mended.
+            return Task.FromException<T>(new NoLeaderException()); // The log is being repaired.
         }
 
         running.Applier.Ask(pending);

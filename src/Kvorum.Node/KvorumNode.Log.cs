@@ -3,16 +3,16 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-// The applied log, for those who copy it elsewhere.
+// Read access to the applied log, for consumers such as continuous backup.
 public sealed partial class KvorumNode
 {
     /// <summary>When this node applied its entries.</summary>
     public LogMarks Marks { get; } = new();
 
     /// <summary>
-    /// Passes encoded log entries to a sink, one per call, reading the disk on the caller's thread. Ask only for
-    /// applied entries of terms up to one in which this node was the leader: others may not have replaced older ones
-    /// on its disk yet.
+    /// Passes encoded log entries to a sink, one per call, reading the disk on the caller's thread. Request only
+    /// applied entries from terms up to one in which this node was leader. For later terms, the disk may still hold
+    /// entries that have been overwritten.
     /// </summary>
     /// <returns>
     /// The last entry passed. It is below <paramref name="last"/> if the next was compacted or is not on disk yet.

@@ -20,7 +20,9 @@ public sealed partial class KvorumNode
     public Task<CommandResult> ProposeAsync(Command command, TimeSpan timeout, CancellationToken cancel) =>
         ProposeAsync(command, timeline: null, timeout, cancel);
 
-    /// <summary>As <see cref="IKvorum.ProposeAsync"/>, and notes when the command reaches each stage.</summary>
+    /// <summary>
+    /// Like <see cref="IKvorum.ProposeAsync"/>, but also records when the command reaches each stage.
+    /// </summary>
     public Task<CommandResult> ProposeAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
@@ -32,7 +34,8 @@ public sealed partial class KvorumNode
 
         if (!SupportsAuth && command.Identity is not null)
         {
-            // Older builds cannot decode a sender. If this node lags and authentication is on, applying refuses it.
+            // Older builds cannot decode a sender. If this node lags and authentication is already on, the command is
+            // refused when it is applied.
             command = command with { Identity = null };
         }
 
@@ -41,7 +44,7 @@ public sealed partial class KvorumNode
             return relayed;
         }
 
-        // A renewal keeps its lease once it is in the log, even if this node cannot report the result.
+        // Renewals are exempt: once in the log, they extend the lease even if this node cannot report the result.
         if (command is not LeaseRenew
             && _judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-// Keeps a restarted node from answering with a state that is older than one it has shown.
+// Prevents a restarted node from serving a state that is older than one it served before.
 public sealed partial class KvorumNode
 {
     /// <summary>How long a capture, which has no timeout, waits for the log to be replayed.</summary>
@@ -13,7 +13,7 @@ public sealed partial class KvorumNode
     public bool IsOutdated => _restart.IsOutdated;
 
     /// <summary>Waits until the node is not <see cref="IsOutdated"/>.</summary>
-    /// <exception cref="NoLeaderException">It still is.</exception>
+    /// <exception cref="NoLeaderException">The node is still outdated after the timeout.</exception>
     internal async Task WaitUntilCurrentAsync(TimeSpan timeout, CancellationToken cancel)
     {
         var limit = TimeSpan.FromTicks(Math.Clamp(timeout.Ticks, 0, TimeSpan.TicksPerDay));
@@ -25,7 +25,7 @@ public sealed partial class KvorumNode
         }
     }
 
-    /// <summary>Reads what the node has, even if it is outdated.</summary>
+    /// <summary>Reads the node's applied state, even if it is outdated.</summary>
     internal RangeResult ReadLocally(RangeQuery query)
     {
         _readable.ThrowIfLoading();

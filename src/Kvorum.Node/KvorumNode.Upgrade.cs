@@ -41,7 +41,10 @@ public sealed partial class KvorumNode
         return obstacles;
     }
 
-    /// <summary>The version comes first, so that the ledger never remembers the directory of a refused build.</summary>
+    /// <summary>
+    /// Returns why a peer is refused, or null to accept it. The version is checked first, so that the incarnation of a
+    /// refused build is never recorded.
+    /// </summary>
     private string? Admit(in PeerHello hello) =>
         hello.ClusterId == _options.ClusterId && _fence.Refusal(hello) is { } reason
             ? $"member {VersionChecks.NameOf(Status, hello.Node)} {reason}"

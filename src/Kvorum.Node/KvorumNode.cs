@@ -6,9 +6,9 @@ namespace Kvorum.Node;
 
 /// <summary>One node: opens its directory, runs its replica, talks to its peers through a transport.</summary>
 /// <remarks>
-/// Four workers: the replica (decides), the log writer (makes durable), the applier (changes the state), and the
-/// snapshot worker (slow file work). They talk through queues and never wait for one another. While the log is mended
-/// there is no replica yet: <see cref="Mending"/> has its place.
+/// The main workers are the replica (consensus), the log writer (durability), the applier (state machine) and the
+/// snapshot worker (slow file I/O). They communicate through queues and never wait for one another. During a log
+/// repair, <see cref="Mending"/> runs instead of the replica.
 /// </remarks>
 public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 {
@@ -71,8 +71,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     public NodeMetrics Metrics { get; } = new();
 
     /// <summary>
-    /// Ends when the node has stopped: faulted with the reason when it stopped by itself (a failed sync, a broken
-    /// invariant).
+    /// Completes when the node has stopped. The task faults if the node failed, for example after a failed sync or a
+    /// broken invariant.
     /// </summary>
     public Task Stopped => _stopped.Task;
 
@@ -119,11 +119,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         return Ask(new PendingAdmin(null, isDryRun: false, target, DeadlineTick(timeout)), cancel);
     }
 
-    /// <summary>The election timer runs out now; nothing happens to a leader, which has none.</summary>
-    /// <param name="skipsPreVote">Without asking first whether it could win, which may depose a healthy leader.</param>
+    /// <summary>Makes the election timer expire immediately. This has no effect on a leader.</summary>
+    /// <param name="skipsPreVote">Whether to skip the pre-vote, which may depose a healthy leader.</param>
     public void Campaign(bool skipsPreVote = false) => Post(new ElectionDue(skipsPreVote));
 
-    /// <summary>Hands leadership over (at most <paramref name="handOverMax"/>), stops, closes files.</summary>
+    /// <summary>
+    /// Transfers leadership, waiting at most <paramref name="handOverMax"/>, then stops the node and closes its files.
+    /// </summary>
     public async Task StopAsync(TimeSpan handOverMax)
     {
         if (Interlocked.Exchange(ref _isStopping, 1) != 0)
@@ -156,7 +158,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync(TimeSpan.Zero).ConfigureAwait(false);
 
-    /// <summary>Completes at the first status that meets the condition, be it for one turn only.</summary>
+    /// <summary>Completes at the first published status that meets the condition, however briefly.</summary>
     /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
     public Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
 
@@ -176,7 +178,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         catch (IOException e)
         {
-            // What a peer is must be durable before anything it says counts.
+            // A peer's incarnation must be recorded durably before its messages are accepted.
             Fail(e);
             return "this node cannot write its identity and stops.";
         }
@@ -237,7 +239,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _replicaWorker.Wake();
     }
 
-    /// <summary>The same at the end of a worker's turn, whose thread may then run the replica's.</summary>
+    /// <summary>Queues an input from a worker, whose thread may run the replica's turn after its own.</summary>
     private void Report(Input input)
     {
         _inbox.Add(input);
@@ -258,7 +260,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     private void ReplicaTurn()
     {
-        // The worker wakes by itself, perhaps before the constructor is done.
+        // The worker wakes periodically, possibly before the constructor has finished.
         if (!_isStarted)
         {
             return;
@@ -334,10 +336,10 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            // Nobody could take over in time; the others elect one when the connections break.
+            // The transfer timed out. The peers will elect a leader when the connections close.
         }
 
-        // A follower that loses its connection to this node starts an election, which would disrupt the successor's.
+        // Wait for the successor's election: disconnecting earlier would make followers start a competing one.
         bool IsElecting(NodeStatus status) =>
             status is { Leader: null, IsMajorityConnected: true } && status.Term > term;
     }
@@ -361,7 +363,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     };
 
-    /// <summary>Stops the replica by itself: nothing more is decided, written or acknowledged.</summary>
+    /// <summary>Stops the node after a fatal error. No worker starts another turn.</summary>
     internal void Fail(Exception error)
     {
         if (Interlocked.CompareExchange(ref _failure, error, null) is not null)
@@ -395,11 +397,14 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The disk may be what failed; the reason is in the log and in the status.
+            // The disk itself may have failed. The reason is still logged and shown in the status.
         }
     }
 
-    /// <summary>Ends all work, then the files; whatever fails, nobody waits on and the directory is let go.</summary>
+    /// <summary>
+    /// Stops the workers and closes the files. Even on failure, all waiting callers are completed and the directory is
+    /// unlocked.
+    /// </summary>
     private void Close()
     {
         _replicaWorker.Stop();
@@ -445,15 +450,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Tells everybody who waits. The replica's and the applier's turns are over, the inbox is closed.
-    /// </summary>
+    /// <summary>Fails all waiting callers. The replica and the applier must be stopped, and the inbox closed.</summary>
     private void FailWaiters(string reason)
     {
-        // A failure and a stop may both come here, at the same time.
+        // A failure and a requested stop may call this concurrently.
         lock (_failing)
         {
-            // Who came after the last turn is still in the inbox.
+            // Requests that arrived after the last turn are still in the inbox.
             List<Input> inputs = [];
             List<PendingRead> reads = [];
             _inbox.Drain(ref inputs, ref reads);
@@ -470,10 +473,12 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     }
 
-    /// <summary>What exists only once the log is complete.</summary>
+    /// <summary>The components that exist only once the log is intact.</summary>
     private sealed record Running(Replica Replica, RaftNode Raft, ReplicaLog Log, Applier Applier);
 
-    /// <summary>Runs off the workers' threads: waits for their turns to end, then tells everybody who waits.</summary>
+    /// <summary>
+    /// Waits for the workers' turns to end, then fails all waiting callers. It runs outside the workers' threads.
+    /// </summary>
     private sealed class AfterFailure(KvorumNode node) : IThreadPoolWorkItem
     {
         public void Execute()
@@ -482,7 +487,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             node._applierWorker.Stop();
             node._watchWorker.Stop();
 
-            // Callers' callers may read this: the reason, which names files, is in the log and in the status.
+            // Use a generic message, since clients may see it. The real reason can contain paths, and is logged and in
+            // the status.
             node.FailWaiters(ByItself);
             node.EndStopped();
         }

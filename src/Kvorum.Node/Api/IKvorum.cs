@@ -34,21 +34,21 @@ public interface IKvorum
     bool IsAuthKnown => true;
 
     /// <summary>
-    /// The log is empty and no leader has been met: the cluster is new, or this node has lost its data. Read it before
-    /// <see cref="IsAuthKnown"/>.
+    /// Whether the log is empty and no leader has made contact: the cluster is new, or this node has lost its data.
+    /// Read it before <see cref="IsAuthKnown"/>.
     /// </summary>
     bool IsBlank => false;
 
     /// <summary>
-    /// The node has restarted, and may not have reached a state that it showed before. Local reads wait, and captures
-    /// are refused. It ends without a leader if the node was stopped in order or had lost its quorum. Views,
-    /// hashes and watchers do not wait: make a read first.
+    /// Whether the node has restarted and may still be behind a state that it served before. Meanwhile local reads wait
+    /// and captures are refused. Catching up needs no leader if the node was shut down cleanly or had lost its quorum.
+    /// Views, hashes and watchers do not wait, so perform a read before using them.
     /// </summary>
     bool IsOutdated => false;
 
     /// <summary>
-    /// <see cref="Auth"/> with the changes that were unapplied at the start, committed or not. Null if they cannot be
-    /// determined. It may decide who sees the node's status, but not who reads keys.
+    /// <see cref="Auth"/> plus the changes that were in the log but unapplied at startup, committed or not; null if
+    /// they cannot be determined. Use it to authorize status requests, but never reads of keys.
     /// </summary>
     AuthState? LoggedAuth => Auth;
 
@@ -58,7 +58,9 @@ public interface IKvorum
     /// <summary>The quotas and their use, as far as this node has applied the log.</summary>
     QuotaState Quotas => QuotaState.Empty;
 
-    /// <summary>Who holds the leases and sessions that this node has applied. Some may hold nothing.</summary>
+    /// <summary>
+    /// The owners of the leases and sessions that this node has applied. Some may currently own none.
+    /// </summary>
     IReadOnlyList<Holder> Holders => [];
 
     /// <summary>Lists the first leases that a user, or a former user of that name, holds. Linearizable.</summary>
@@ -243,7 +245,9 @@ public sealed record NodeStatus
 
     public required ulong Incarnation { get; init; }
 
-    /// <summary>The incarnations of this node and the members it has met, by id; null until the replica runs.</summary>
+    /// <summary>
+    /// The incarnations of this node and of the members that it has connected with, by id; null until the replica runs.
+    /// </summary>
     public IReadOnlyList<(ulong Node, ulong Incarnation)>? Incarnations { get; init; }
 
     public required NodeRole Role { get; init; }
@@ -282,7 +286,7 @@ public sealed record NodeStatus
     /// <summary>The part of <see cref="DataBytes"/> that compaction can free.</summary>
     public long HistoryBytes { get; init; }
 
-    /// <summary>The rest of <see cref="DataBytes"/>: what only deleting can free.</summary>
+    /// <summary>The part of <see cref="DataBytes"/> that is not history, and that only deletion can free.</summary>
     public long LiveBytes => DataBytes - HistoryBytes;
 
     /// <summary>The oldest revision that can be read.</summary>
@@ -297,7 +301,9 @@ public sealed record NodeStatus
     /// <summary>The quota above which this node raises an alarm; <see cref="long.MaxValue"/> for no limit.</summary>
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Bytes of memory that clients can use once the history that no retention asks for is dropped.</summary>
+    /// <summary>
+    /// The bytes of memory that clients could use after dropping all history that no retention setting protects.
+    /// </summary>
     public long SpareMemoryBytes { get; init; }
 
     /// <summary>The part of <see cref="SpareMemoryBytes"/> that history does not occupy now.</summary>
@@ -360,7 +366,9 @@ public sealed record NodeStatus
     /// </summary>
     public string? NoVoteReason { get; init; }
 
-    /// <summary>The initial voters that this new node has not met yet. It votes once it has met them all.</summary>
+    /// <summary>
+    /// The initial voters that this new node has not contacted yet. It votes once it has contacted them all.
+    /// </summary>
     public IReadOnlyList<ulong> AwaitedVoters { get; init; } = [];
 
     /// <summary>
@@ -381,8 +389,8 @@ public sealed record NodeStatus
     public string? Damage { get; init; }
 
     /// <summary>
-    /// What the node's corrupt log lacks and which peers are asked for it; null if the log is intact. During this
-    /// repair the node neither votes nor serves. Contains no file names.
+    /// The progress of a log repair: which entries are missing and which peer is asked for them; null if the log is
+    /// intact. During the repair the node neither votes nor serves. Contains no file names.
     /// </summary>
     public string? Mending { get; init; }
 

@@ -8,82 +8,102 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
 {
     private const long MiB = 1024 * 1024;
 
-    /// <summary>Commands that are not in a log yet.</summary>
+    /// <summary>The limit for commands that are not in a log yet.</summary>
     public long ProposalBytes => Math.Max(BytesMax / 16, 2 * Kv.KvLimits.CommandBytesMax);
 
-    /// <summary>Commands proposed as one batch, and commands sent to the leader that it has not answered.</summary>
+    /// <summary>
+    /// The largest window of large commands that may be waiting to cross the link to or from the leader.
+    /// </summary>
     public long BatchBytes => Math.Max(InflightBytes / 2, MiB);
 
-    /// <summary>Messages from peers that the replica has not read yet.</summary>
+    /// <summary>The limit for peer messages that the replica has not read yet.</summary>
     public long MessageBytes => Math.Max(Share(32, 128 * MiB), 2 * PeerGate.FrameBytesMax);
 
-    /// <summary>Log entries that are not yet both durable and applied.</summary>
+    /// <summary>The limit for log entries that are not yet both durable and applied.</summary>
     public long UnappliedBytes => Share(24, 64 * MiB);
 
-    /// <summary>Applied log entries, cached for peers that lag a little.</summary>
+    /// <summary>The limit for applied log entries that are cached for slightly lagging peers.</summary>
     public long LogCacheBytes => Share(128, 24 * MiB);
 
-    /// <summary>Entries sent to one peer and not acknowledged yet.</summary>
+    /// <summary>The limit for unacknowledged entries sent to one peer.</summary>
     public int InflightBytes => (int)Share(96, 16 * MiB);
 
-    /// <summary>The log on disk before the newest snapshot; every start reads it.</summary>
+    /// <summary>
+    /// The limit for the log kept on disk before the newest snapshot, which is read at every startup.
+    /// </summary>
     public long TrailingLogBytes => Share(4, 256 * MiB);
 
-    /// <summary>Entries held while a damaged log is repaired.</summary>
+    /// <summary>The limit for entries held in memory while a corrupt log is repaired.</summary>
     public long RepairBytes => Math.Max(BytesMax / 16, 4 * MiB);
 
     /// <summary>A state up to this size stays readable while a snapshot is loaded beside it.</summary>
     public long ReplacedStateBytes => BytesMax / 8;
 
-    /// <summary>The most data that an engine in memory can hold beside its waste and everything else.</summary>
+    /// <summary>
+    /// The most data that an in-memory engine can hold, leaving space for its fragmentation and all other uses.
+    /// </summary>
     public long DataBytes => BytesMax / 8 * 5;
 
-    /// <summary>Above this, an engine in memory keeps its waste small.</summary>
+    /// <summary>The size above which an in-memory engine keeps its unused space to a minimum.</summary>
     public long PackedStateBytes => Math.Clamp(QuotaBytes, BytesMax / 2, DataBytes);
 
-    /// <summary>Above this, an engine in memory gives back what it can before more entries are applied.</summary>
+    /// <summary>The size above which an in-memory engine must reclaim memory before more entries are applied.</summary>
     public long StateBytes =>
         (QuotaBytes < long.MaxValue ? Math.Clamp(QuotaBytes, BytesMax / 2, BytesMax) : BytesMax) + (BytesMax / 16);
 
-    /// <summary>What a state in memory may grow to by the tombstones of a large delete.</summary>
+    /// <summary>The size to which the tombstones of a large delete may grow an in-memory state.</summary>
     public long DeletingStateBytes => BytesMax / 16 * 11;
 
-    /// <summary>A state in memory at the default quota, with its waste.</summary>
+    /// <summary>The size of an in-memory state at the default quota, including fragmentation.</summary>
     public long DefaultStateBytes => BytesMax / 16 * 9;
 
-    /// <summary>Frames that wait for one peer. Raft sends again what does not fit.</summary>
+    /// <summary>The limit of one peer's send queue. Raft retransmits messages that do not fit.</summary>
     public int PeerBufferBytes => (int)Math.Max(Share(48, 32 * MiB), PeerGate.FrameBytesMax + (64 * 1024));
 
-    /// <summary>The program's own objects and its pools of buffers.</summary>
+    /// <summary>The allowance for the program's own objects and buffer pools.</summary>
     public long ProgramBytes => Share(48, 128 * MiB);
 
-    /// <summary>The events that the dashboard shows.</summary>
+    /// <summary>The limit for the recorded events that the dashboard shows.</summary>
     public int RecordingBytes => (int)Share(96, 16 * MiB);
 
-    /// <summary>The rows of one response, and of the responses to all commands in flight.</summary>
+    /// <summary>
+    /// The limit for the rows of one response, and also for the responses of all commands in flight together.
+    /// </summary>
     public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
 
-    /// <summary>The result of an entry: its rows may have grown since the command was admitted.</summary>
+    /// <summary>
+    /// The limit for an entry's result. It exceeds <see cref="ResponseBytes"/>, because the rows may have grown since
+    /// the command was admitted.
+    /// </summary>
     public long ResultBytes => ResponseBytes / 2 * 3;
 
-    /// <summary>Leases and their lists of keys, which are in memory with any engine.</summary>
+    /// <summary>The limit for leases and their key lists, which are in memory with any engine.</summary>
     public long LeaseBytes => Math.Max(BytesMax / 4, MiB);
 
-    /// <summary>Grants end first, so that the leases granted can still get keys.</summary>
+    /// <summary>
+    /// The lower limit at which new leases are refused, so that keys can still be attached to existing ones.
+    /// </summary>
     public long LeaseGrantBytes => LeaseBytes / 4 * 3;
 
-    /// <summary>Client sessions with their results. The floor holds 100,000 with one small result each.</summary>
+    /// <summary>
+    /// The limit for client sessions and their cached results. The minimum fits 100,000 sessions with one small result
+    /// each.
+    /// </summary>
     public long SessionBytes => Math.Max(BytesMax / 8, 22 * MiB);
 
-    /// <summary>Above this, idle sessions expire early and large results are not taken.</summary>
+    /// <summary>
+    /// The session memory above which idle sessions expire early and retryable commands with large results are refused.
+    /// </summary>
     public long SessionPressureBytes => SessionBytes / 4 * 3;
 
-    /// <summary>Recent watch events; likewise those not matched yet, and the queues of all watchers.</summary>
+    /// <summary>
+    /// The limit for each of: recent watch events, events not yet matched to watchers, and all watchers' queues.
+    /// </summary>
     public long WatchBytes => Share(128, WatchLimits.RecentBytesMax);
 
     /// <summary>
-    /// What the fixed queues and caches leave to data, leases, sessions, clients and history. Commands that are not in
-    /// a log yet, and their results, count as requests of clients.
+    /// Returns the memory left for data, leases, sessions, clients and history after the fixed queues and caches.
+    /// Commands that are not in a log yet, and their results, count as client memory.
     /// </summary>
     public long SharedBytes(int peers)
     {
@@ -92,7 +112,7 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
         return BytesMax - ProgramBytes - replication - events;
     }
 
-    /// <summary>With the quota that is in force at a cluster version.</summary>
+    /// <summary>Returns these shares with the quota that applies at the given cluster version.</summary>
     public MemoryShares At(int clusterVersion) =>
         ReducesQuota && QuotaBytes < long.MaxValue && clusterVersion >= Kv.ClusterVersion.Unattended
             ? this with { QuotaBytes = Math.Min(QuotaBytes, DataBytes) }

@@ -95,13 +95,18 @@ public sealed record NodeOptions
     /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
-    /// <summary>How long compacted entries stay on disk, unless it is full. Default: not at all.</summary>
+    /// <summary>
+    /// How long log truncation is delayed after a snapshot, unless the disk is full. Default: no delay.
+    /// </summary>
     public TimeSpan LogCutDelay { get; init; }
 
     /// <summary>Largest size of a log segment. Default 64 MiB.</summary>
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>False only in simulations: the node asks for the commit index at once, as older builds do.</summary>
+    /// <summary>
+    /// Whether a node without watchers lets the leader delay commit notifications. Only simulations of older builds
+    /// disable it.
+    /// </summary>
     internal bool DefersCommitNotices { get; init; } = true;
 
     /// <summary>
@@ -111,17 +116,18 @@ public sealed record NodeOptions
     public long SnapshotBytesPerSecond { get; init; } = 1024L * 1024 * 1024;
 
     /// <summary>
-    /// A leader whose log syncs take longer than this, and than half an election timeout, hands over to a voter that is
-    /// at least twice as fast. Default 500 ms.
+    /// A leader whose log syncs take longer than both this and half an election timeout transfers leadership to a voter
+    /// that is at least twice as fast. Default 500 ms.
     /// </summary>
     public TimeSpan SlowSyncMax { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// The preference for this node as leader, from 0 to 100. The healthy voter with the highest priority leads, and a
+    /// voter with 0 leads only if no other can. Default 1.
     /// </summary>
     public int LeaderPriority { get; init; } = LeaderPriorityDefault;
 
-    /// <summary>Whether a leader hands over to a voter that would commit much faster. Default true.</summary>
+    /// <summary>Whether a leader transfers leadership to a voter that would commit much faster. Default true.</summary>
     public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
@@ -149,8 +155,8 @@ public sealed record NodeOptions
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// From cluster version 5 on, a finite <see cref="EngineBytesMax"/> is at most <see cref="LargestQuotaIn"/> the
-    /// memory limit. Default false.
+    /// Whether a finite <see cref="EngineBytesMax"/> is capped to fit the memory limit (see
+    /// <see cref="LargestQuotaIn"/>), from cluster version 5 on. Default false.
     /// </summary>
     public bool ReducesQuota { get; init; }
 
@@ -167,13 +173,13 @@ public sealed record NodeOptions
     public long? HistoryRevisions { get; init; }
 
     /// <summary>
-    /// History is not dropped to make room, unless a prefix has a quota of bytes. Default false: from cluster version 5
+    /// Disables dropping history to free space, unless a prefix has a byte quota. Default false: from cluster version 5
     /// on, a node without <see cref="HistoryAge"/> and <see cref="HistoryRevisions"/> compacts the oldest history when
     /// its space runs out.
     /// </summary>
     public bool KeepsAllHistory { get; init; }
 
-    /// <summary>As in etcd, this node never lifts the space alarm by itself. Default false.</summary>
+    /// <summary>If true, this node never clears the space alarm automatically, as in etcd. Default false.</summary>
     public bool KeepsSpaceAlarm { get; init; }
 
     /// <summary>
@@ -212,7 +218,10 @@ public sealed record NodeOptions
     /// <summary>Receives the node's events for the dashboard. Default: null, which records nothing.</summary>
     public Recording? Recording { get; init; }
 
-    /// <summary>The largest commands that this node proposes, from the default to the ceiling.</summary>
+    /// <summary>
+    /// The size limits of the commands that this node proposes, between <see cref="CommandLimits.Default"/> and
+    /// <see cref="CommandLimits.Ceiling"/>.
+    /// </summary>
     public CommandLimits Limits { get; init; } = CommandLimits.Default;
 
     /// <summary>Hooks for fault injection. Default: null, for none.</summary>
@@ -221,13 +230,13 @@ public sealed record NodeOptions
     /// <summary>Gives the node the directory's lock, if its host holds it already.</summary>
     internal Func<IDisposable?>? TakeOverLock { get; init; }
 
-    /// <summary>Sees what the replica does, for the simulator's invariants; null in a live node.</summary>
+    /// <summary>Observes the replica for the simulator's invariant checks; null in production.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
     /// <summary>Replaces <see cref="ImpairmentJudge.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
-    /// <summary>How long the disk must be short of space before history gives way.</summary>
+    /// <summary>How long the disk must be short of space before history is dropped.</summary>
     internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -251,7 +260,10 @@ public sealed record NodeOptions
     /// <summary>The largest <see cref="EngineBytesMax"/> for the memory engine under a memory limit.</summary>
     public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
 
-    /// <summary>Whether this node drops history to make room. A migration's history belongs to its source.</summary>
+    /// <summary>
+    /// Whether this node drops history to free space. It does not during a migration, when the source controls the
+    /// history.
+    /// </summary>
     internal bool TrimsHistory(KvMachine machine) => !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
         && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
 

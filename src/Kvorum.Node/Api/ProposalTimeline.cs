@@ -6,29 +6,31 @@ namespace Kvorum.Node;
 /// </summary>
 public sealed class ProposalTimeline(TimeProvider time)
 {
-    /// <summary>It was appended to the leader's log, or forwarded to the leader.</summary>
+    /// <summary>When the proposal was appended to the leader's log or forwarded to the leader.</summary>
     public long ProposedAt { get; internal set; }
 
     /// <summary>The leader that it was forwarded to; null on the leader itself.</summary>
     public ulong? ForwardedTo { get; internal set; }
 
-    /// <summary>This node learned its place in the log.</summary>
+    /// <summary>When this node learned the proposal's log index.</summary>
     public long PlacedAt { get; internal set; }
 
     public ulong Term { get; internal set; }
 
     public ulong Index { get; internal set; }
 
-    /// <summary>It entered this node's log.</summary>
+    /// <summary>When the entry was appended to this node's log.</summary>
     public long AppendedAt { get; internal set; }
 
-    /// <summary>It was durable on this node; 0 if the other nodes committed it first.</summary>
+    /// <summary>When the entry became durable on this node; 0 if the other nodes committed it first.</summary>
     public long SyncedAt { get; internal set; }
 
-    /// <summary>On the leader: the followers that had it on disk by the commit, and when they said so.</summary>
+    /// <summary>
+    /// On the leader, the followers that acknowledged the entry before it was committed, and when each did.
+    /// </summary>
     public IReadOnlyList<(ulong Node, long At)> Acknowledgements { get; internal set; } = [];
 
-    /// <summary>This node learned that its index was committed.</summary>
+    /// <summary>When this node learned that the entry's index was committed.</summary>
     public long CommittedAt { get; internal set; }
 
     public long AppliedAt { get; internal set; }

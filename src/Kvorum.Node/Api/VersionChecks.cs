@@ -26,7 +26,9 @@ public static class VersionChecks
             (var steps, false) => $"{steps} Then run 'kvorum upgrade finalize'.",
         };
 
-    /// <summary>Null if every member is connected and supports the version.</summary>
+    /// <summary>
+    /// Describes the members that block the upgrade; null if every member is connected and supports the version.
+    /// </summary>
     internal static string? Obstacles(NodeStatus status, int version)
     {
         var old = Names(member => member.IsConnected && member.SupportedVersion < version);

@@ -5,18 +5,21 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Owns the state machine: applies committed entries in order, publishes them, settles the callers that wait, and hands
-/// captures to the snapshotter. The only thread that writes the engine.
+/// Owns the state machine: applies committed entries in order, publishes the new state, completes the waiting callers,
+/// and captures the state for snapshots. It is the only writer of the engine.
 /// </summary>
 internal sealed class Applier
 {
-    /// <summary>The engine gets one slice of maintenance for so many applied entries or changed keys.</summary>
+    /// <summary>The number of applied entries or changed keys per slice of engine maintenance.</summary>
     private const int ChangesPerMaintenance = 256;
 
-    /// <summary>Spreads the maintenance for a large delete over several turns. Puts raise this limit.</summary>
+    /// <summary>
+    /// The most changed keys that one turn does maintenance for, which spreads a large delete over several turns. Puts
+    /// raise this limit.
+    /// </summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
-    /// <summary>A state that is short of memory takes entries in batches of this size.</summary>
+    /// <summary>The size of an apply batch while the state is short of memory.</summary>
     private const int ShortBatchBytes = 256 * 1024;
 
     private readonly Lock _lock = new();
@@ -68,7 +71,7 @@ internal sealed class Applier
         _reads.Applied(machine.Applied, completions);
     }
 
-    /// <summary>Sees every batch and every restored snapshot; null in a live node.</summary>
+    /// <summary>Observes every applied batch and restored snapshot; null in production.</summary>
     public ReplicaObserver? Observer { get; init; }
 
     public required ReadableEngine Readable { get; init; }
@@ -90,7 +93,7 @@ internal sealed class Applier
     /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
     public required Func<bool> IsStateCaptured { get; init; }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Whether an in-memory state exceeds its share of memory. Thread-safe.</summary>
     public bool IsShortOfMemory => StateBytes > Memory.At(_machine.ClusterVersion).StateBytes;
 
     private long StateBytes => _machine.Engine.KeepsRecords ? 0 : _machine.Engine.BytesUsed;
@@ -110,14 +113,19 @@ internal sealed class Applier
     /// <summary>The term of the last entry applied. On the applier's thread.</summary>
     public ulong LastTerm => _lastApplied.Term.Value;
 
-    /// <summary>Notes the time of the last entry applied. On the applier's thread, or before it runs.</summary>
+    /// <summary>
+    /// Records when the last entry was applied. Call it on the applier's thread, or before the applier starts.
+    /// </summary>
     public void Mark(long bytes)
     {
         var (now, index) = (_time.GetUtcNow().ToUnixTimeMilliseconds(), _machine.Applied.Value);
         Marks.Add(new LogMark(index, LastTerm, _machine.Revision, _machine.StateHash, now, now, bytes));
     }
 
-    /// <summary>Lets a restart serve this state without a leader. On the applier's thread, or after it.</summary>
+    /// <summary>
+    /// Saves the applied index, so that a restarted node can serve this state without a leader. Call it on the
+    /// applier's thread, or after the applier has stopped.
+    /// </summary>
     /// <param name="logEnd">The last entry of the log.</param>
     /// <returns>False if there is nothing to save.</returns>
     public bool SaveApplied(EntryId logEnd)
@@ -131,7 +139,9 @@ internal sealed class Applier
         return isKnown;
     }
 
-    /// <summary>Lets the marks see a message before Raft does. Replica thread.</summary>
+    /// <summary>
+    /// Passes a received message to <see cref="Marks"/> before Raft handles it. Runs on the replica's thread.
+    /// </summary>
     public void OnReceived(Message message, RaftNode raft) =>
         Marks.OnReceived(message, raft.Term, raft.Leader is not null, _time.GetElapsedTime(0));
 
@@ -155,7 +165,8 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Has <paramref name="capture"/> called between two batches, with the last entry applied and the members as of it.
+    /// Schedules a call of <paramref name="capture"/> between two batches, with the last applied entry and the
+    /// membership at that entry.
     /// </summary>
     public void RequestCapture(Action<EntryId, Membership> capture)
     {
@@ -165,7 +176,7 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Has something looked up in the state machine, on the applier's thread, in a later turn.</summary>
+    /// <summary>Queues a query of the state machine, which runs on the applier's thread in a later turn.</summary>
     public void Ask(ApplierQuestion question)
     {
         lock (_lock)
@@ -180,7 +191,7 @@ internal sealed class Applier
         question.Fail(_questionsFailed);
     }
 
-    /// <summary>There are no more turns: nobody is answered from now on.</summary>
+    /// <summary>Fails all pending and future queries, because the applier has stopped.</summary>
     public void FailQuestions(Exception reason)
     {
         List<ApplierQuestion> questions;
@@ -199,7 +210,7 @@ internal sealed class Applier
     /// <summary>Whether the engine had maintenance left to do after the last turn. From any thread.</summary>
     public bool HasMaintenance => _hasMaintenance;
 
-    /// <summary>Applies all that waits. Returns whether entries or maintenance are left for another turn.</summary>
+    /// <summary>Applies the queued entries. Returns whether entries or maintenance are left for another turn.</summary>
     public bool Turn()
     {
         for (var hasApplied = false; ; hasApplied = true)
@@ -215,7 +226,7 @@ internal sealed class Applier
             {
                 if (hasApplied && !_next.IsEmpty)
                 {
-                    return true; // The workers that this turn has woken may be waiting for its end.
+                    return true; // End the turn, because the workers that it woke may be waiting for this thread.
                 }
 
                 if (_questions.Count > 0)
@@ -256,7 +267,10 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>A backlog, such as the log at a start, leaves no idle turn in which to drop compacted rows.</summary>
+    /// <summary>
+    /// Runs engine maintenance in proportion to the applied changes. A backlog, such as the log replay at startup,
+    /// leaves no idle turn in which to drop compacted rows.
+    /// </summary>
     private void Maintain(int entries)
     {
         _hasMaintenance |= _machine.Engine.CompactedRevision != _maintainedRevision || IsShortOfMemory;
@@ -273,7 +287,7 @@ internal sealed class Applier
 
     private void Apply(List<LogEntry> entries)
     {
-        // A restored snapshot may be ahead of entries that were handed out before it.
+        // Skip entries that a restored snapshot already covers.
         var skip = 0;
         while (skip < entries.Count && entries[skip].Index <= _machine.Applied)
         {
@@ -293,7 +307,8 @@ internal sealed class Applier
             {
                 lock (_lock)
                 {
-                    _next.Entries.InsertRange(0, rest); // They wait for maintenance, or for the end of a snapshot.
+                    // The remaining entries wait for maintenance or for a snapshot to finish.
+                    _next.Entries.InsertRange(0, rest);
                 }
 
                 return;
@@ -301,8 +316,11 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Applies and publishes entries until their results, watch events or rows take much memory.</summary>
-    /// <returns>How many.</returns>
+    /// <summary>
+    /// Applies and publishes a batch of entries, which ends early if its results, watch events or rows use too much
+    /// memory.
+    /// </summary>
+    /// <returns>The number of entries applied.</returns>
     private int ApplyBatch(ReadOnlySpan<LogEntry> span)
     {
         AppliedFile.BeforeApplying(span[^1].Index);
@@ -330,7 +348,7 @@ internal sealed class Applier
             if (span[i].Kind == EntryKind.Membership
                 && MembershipCodec.TryDecode(span[i].Payload, out var membership, out _))
             {
-                _membership = membership; // A snapshot says who was a member at its last entry.
+                _membership = membership; // A snapshot needs the membership at its last entry.
             }
         }
 
@@ -393,7 +411,7 @@ internal sealed class Applier
 
     private bool TryInstallFiles()
     {
-        _machine.Engine.Flush(); // The switch would do it while reads are refused.
+        _machine.Engine.Flush(); // Flush now, or the switch would flush while reads are blocked.
         return Readable.WithoutReaders(() => Receiver.TryInstall(_post));
     }
 

@@ -2,18 +2,20 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Something looked up in the state machine, on the thread that alone may look.</summary>
+/// <summary>A query of the state machine, which must run on the applier's thread.</summary>
 internal abstract class ApplierQuestion
 {
-    /// <summary>Applier thread.</summary>
+    /// <summary>Runs the query and completes its task. Called on the applier's thread.</summary>
     public abstract void Answer(KvMachine machine);
 
-    /// <summary>There will be no answer. Any thread.</summary>
+    /// <summary>Fails the query without running it. Thread-safe.</summary>
     public abstract void Fail(Exception reason);
 }
 
 /// <inheritdoc />
-/// <param name="executor">Resumes the caller, which the simulator needs. Null: the thread pool does.</param>
+/// <param name="executor">
+/// Runs the caller's continuation, as the simulator requires; null to use the thread pool.
+/// </param>
 internal sealed class ApplierQuestion<T>(Func<KvMachine, T> question, IExecutor? executor = null) : ApplierQuestion
 {
     private readonly TaskCompletionSource<T> _answer =
@@ -30,7 +32,7 @@ internal sealed class ApplierQuestion<T>(Func<KvMachine, T> question, IExecutor?
     public override void Fail(Exception reason) => Complete(() =>
     {
         _answer.TrySetException(reason);
-        _ = _answer.Task.Exception; // The caller may have cancelled.
+        _ = _answer.Task.Exception; // Observe the exception, since the caller may have cancelled.
     });
 
     private void Complete(Action complete)

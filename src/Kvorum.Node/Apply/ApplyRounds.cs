@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Divides applying into rounds: each ends once all is applied that was committed when it began. Unlike a backlog,
-/// a round ends even on a node that is always busy. Replica thread.
+/// Measures apply stalls in rounds. A round ends once every entry that was committed at its start is applied, so it
+/// ends even on a node that always has a backlog. Used on the replica's thread.
 /// </summary>
 internal sealed class ApplyRounds
 {

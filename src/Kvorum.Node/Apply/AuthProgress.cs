@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Knows whether enough of the log has been applied to trust the users and roles. A node restarts from a snapshot that
-/// may predate a revocation, or authentication itself, and one that is new or was away copies old keys before it comes
-/// to the entries that protect them.
+/// Tracks whether enough of the log is applied to trust the users and roles. A node restarts from a snapshot that may
+/// predate a revocation, or the enabling of authentication. A new or lagging node applies old keys before the entries
+/// that protect them.
 /// </summary>
 internal sealed class AuthProgress(KvMachine machine)
 {
@@ -26,7 +26,7 @@ internal sealed class AuthProgress(KvMachine machine)
     private EntryId? _target;
     private bool _hasMetLeader;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Whether the applied users and roles can be trusted. Thread-safe.</summary>
     public bool IsKnown => _isKnown;
 
     /// <inheritdoc cref="IKvorum.IsBlank"/>
@@ -44,7 +44,10 @@ internal sealed class AuthProgress(KvMachine machine)
         }
     }
 
-    /// <summary>After an entry of a later term, the awaited one is applied or overwritten.</summary>
+    /// <summary>
+    /// Whether the awaited entry was applied or overwritten. One of the two is certain once an entry of a later term is
+    /// applied.
+    /// </summary>
     private bool IsReplayed =>
         _awaited is not { } awaited || _applied.Index >= awaited.Index || _applied.Term > awaited.Term;
 
@@ -80,7 +83,10 @@ internal sealed class AuthProgress(KvMachine machine)
         }
     }
 
-    /// <summary>A gap may hide any change, so every sign of authentication in the rest counts.</summary>
+    /// <summary>
+    /// Inspects a corrupt log. The missing entries may hold any change, so any sign of authentication makes the
+    /// permissions unknown.
+    /// </summary>
     public void Inspect(BrokenLog log, bool isIncomplete)
     {
         var last = log.Runs.SelectMany(run => run.Entries)
@@ -94,7 +100,10 @@ internal sealed class AuthProgress(KvMachine machine)
         }
     }
 
-    /// <summary>Replica's thread, before the step that may hand the message's entries to the applier.</summary>
+    /// <summary>
+    /// Determines from the first leader's messages how far this node must catch up. Call it on the replica's thread,
+    /// before Raft handles the message.
+    /// </summary>
     public void OnReceived(Message message, RaftNode raft)
     {
         if (_hasMetLeader || message is not (AppendEntries or InstallSnapshot) || message.Term < raft.Term)
@@ -106,7 +115,7 @@ internal sealed class AuthProgress(KvMachine machine)
         {
             if (message is not AppendEntries append)
             {
-                _target = Unreachable; // A snapshot does not tell how far the leader is.
+                _target = Unreachable; // A snapshot does not reveal the leader's commit index.
             }
             else
             {
@@ -121,7 +130,9 @@ internal sealed class AuthProgress(KvMachine machine)
         }
     }
 
-    /// <summary>Replica's thread. A leader has every committed entry.</summary>
+    /// <summary>
+    /// Records that this node is the leader, and so has every committed entry. Runs on the replica's thread.
+    /// </summary>
     public void OnLeading(Term term)
     {
         if (!_hasMetLeader)
@@ -136,7 +147,7 @@ internal sealed class AuthProgress(KvMachine machine)
         }
     }
 
-    /// <summary>Applier's thread.</summary>
+    /// <summary>Records the last applied entry. Runs on the applier's thread.</summary>
     public void OnApplied(EntryId last)
     {
         lock (_lock)
@@ -148,7 +159,10 @@ internal sealed class AuthProgress(KvMachine machine)
     private static Command? Decode(in LogEntry entry) =>
         entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command) ? command : null;
 
-    /// <summary>A new leader's commit index lags until it commits an entry of its term (paper §8).</summary>
+    /// <summary>
+    /// Recomputes <see cref="IsKnown"/>. It also requires an entry of the target's term, because a new leader's commit
+    /// index lags until it commits one (paper §8).
+    /// </summary>
     private void Update(EntryId applied)
     {
         _applied = applied;

@@ -1,19 +1,18 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Says how much history may be forgotten (etcd: auto-compaction). Every node keeps this clock and only the leader
-/// proposes, so that a new leader goes on where the last one was.
+/// Decides when and up to which revision to compact history (etcd's auto-compaction). Only the leader proposes, but
+/// every node runs this, so that a new leader can continue the schedule.
 /// </summary>
 /// <remarks>
-/// What is proposed does not depend on who proposed before: it is the newest revision that is old enough, unless that
-/// is compacted already. So two leaders one after the other compact nothing too early, and a proposal that was lost is
-/// made again.
+/// The target is always the newest revision that is old enough, regardless of earlier proposals. So a change of leader
+/// never compacts too early, and a lost proposal is repeated.
 /// </remarks>
-/// <param name="ageTicks">History younger than this is kept; null: its age does not matter.</param>
-/// <param name="revisions">So many revisions up to the newest are kept; null: their number does not matter.</param>
+/// <param name="ageTicks">The age up to which history is kept; null for no retention by age.</param>
+/// <param name="revisions">The number of recent revisions to keep; null for no retention by count.</param>
 internal sealed class CompactionClock(long? ageTicks, long? revisions, long ticksPerSecond)
 {
-    /// <summary>Revisions remembered with the time they were the newest; a longer age has coarser samples.</summary>
+    /// <summary>The most samples of (time, revision) that are kept. A longer retention uses coarser samples.</summary>
     internal const int SamplesMax = 10_000;
 
     private const int SamplesPerRound = 10;
@@ -22,7 +21,9 @@ internal sealed class CompactionClock(long? ageTicks, long? revisions, long tick
 
     private readonly Queue<(long Tick, long Revision)> _samples = new();
 
-    /// <summary>How often is decided anew: every hour, or at the age if that is less; every 5 min by number.</summary>
+    /// <summary>
+    /// The interval between compactions: the retention age but at most an hour, or 5 min for retention by count.
+    /// </summary>
     private readonly long _roundTicks = ageTicks is { } age
         ? Math.Min(age, AgeRoundSeconds * ticksPerSecond)
         : RevisionsRoundSeconds * ticksPerSecond;
@@ -36,9 +37,9 @@ internal sealed class CompactionClock(long? ageTicks, long? revisions, long tick
 
     private long SampleTicks => Math.Max(1, Math.Max(_roundTicks / SamplesPerRound, (ageTicks ?? 0) / SamplesMax));
 
-    /// <param name="revision">The newest one applied here.</param>
+    /// <param name="revision">The newest revision that this node has applied.</param>
     /// <param name="compacted">The revision compacted last.</param>
-    /// <returns>The revision to compact at; null for nearly always.</returns>
+    /// <returns>The revision to compact at, or null if no compaction is due.</returns>
     public long? Tick(long now, bool isLeader, long revision, long compacted)
     {
         if (now < _nextSample || (ageTicks is null && revisions is null))
@@ -58,7 +59,7 @@ internal sealed class CompactionClock(long? ageTicks, long? revisions, long tick
         }
         else
         {
-            _oldEnough = revision - revisions!.Value; // One of the two is set.
+            _oldEnough = revision - revisions!.Value; // Without an age, the number of revisions is set.
         }
 
         if (now >= _nextRound && _oldEnough > 0)
@@ -67,7 +68,7 @@ internal sealed class CompactionClock(long? ageTicks, long? revisions, long tick
             _nextRound = now + _roundTicks;
         }
 
-        // Revision 1 is the empty store: there is nothing to forget.
+        // Revision 1 is the empty store, which has no history to compact.
         return isLeader && _wanted > Math.Max(1, compacted) ? _wanted : null;
     }
 }

@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Answers committed renewals that wait behind a slow apply, if they are certain to succeed. Clients give a lease up
-/// when a renewal gets no response within its time to live. Shared by the replica and the applier.
+/// Finds committed lease renewals that are queued behind a slow apply and certain to succeed, so that they can be
+/// acknowledged early. A client abandons a lease if a renewal gets no response within its TTL. Shared by the replica
+/// and the applier.
 /// </summary>
 /// <remarks>
 /// A renewal is certain if its sender's grant or renewal of the lease was applied, and no entry since then can have
@@ -13,24 +14,28 @@ namespace Kvorum.Node;
 /// </remarks>
 internal sealed class EarlyRenewals
 {
-    /// <summary>Where a command has its kind and its flags, and the flags that matter (docs/formats.md).</summary>
+    /// <summary>
+    /// The offsets of an encoded command's kind and flags, and the flag bits used here (docs/formats.md).
+    /// </summary>
     private const int KindAt = 1, FlagsAt = 2, LeaseFlag = 4, SenderFlags = 32 | 64;
 
     private readonly Lock _lock = new();
 
-    /// <summary>As of the last entry applied.</summary>
+    /// <summary>The leases that can be renewed early, as of the last applied entry.</summary>
     private readonly Dictionary<long, Renewable> _leases = [];
 
     /// <summary>Committed entries that are neither applied nor examined. Raft limits how many it hands out.</summary>
     private readonly Queue<LogEntry> _unexamined = new();
 
-    /// <summary>By lease, the entries that are examined but not applied.</summary>
+    /// <summary>For each lease, a summary of the examined but unapplied entries that affect it.</summary>
     private readonly Dictionary<long, Doubt> _doubts = [];
 
     /// <summary>The last examined entry that may affect every lease; zero once it is applied.</summary>
     private LogIndex _barrier;
 
-    /// <summary>Entries are about to be queued for the applier. Replica thread.</summary>
+    /// <summary>
+    /// Records committed entries before they are queued for the applier. Runs on the replica's thread.
+    /// </summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries)
     {
         lock (_lock)
@@ -72,7 +77,9 @@ internal sealed class EarlyRenewals
         return certain;
     }
 
-    /// <summary>The machine has just applied this entry. Applier thread.</summary>
+    /// <summary>
+    /// Updates the table of leases after the state machine has applied an entry. Runs on the applier's thread.
+    /// </summary>
     public void OnApplied(in LogEntry entry, KvMachine machine)
     {
         if (!IsRelevant(entry))
@@ -113,7 +120,7 @@ internal sealed class EarlyRenewals
         {
             if (change.Id == 0)
             {
-                // The snapshot covers all that was handed out, and the applier may skip some of that.
+                // The snapshot covers all queued entries, and the applier may skip some of them.
                 _leases.Clear();
                 _unexamined.Clear();
                 _doubts.Clear();
@@ -126,7 +133,10 @@ internal sealed class EarlyRenewals
         }
     }
 
-    /// <summary>A write without a sender is refused, or authentication is off and its keys do not matter.</summary>
+    /// <summary>
+    /// Whether the entry can affect a renewal's outcome. A write without a sender cannot: either it is refused, or
+    /// authentication is off and attached keys do not matter.
+    /// </summary>
     private static bool IsRelevant(in LogEntry entry) => entry.Kind is EntryKind.Command
         && (CommandKind)entry.Payload.Span[KindAt] switch
         {
@@ -145,7 +155,10 @@ internal sealed class EarlyRenewals
             ? command
             : throw new InvariantException("A command in the log is known and well formed.");
 
-    /// <summary>Those that it may end or attach keys to. A renewal needs the permission to write every key.</summary>
+    /// <summary>
+    /// Returns the leases that the command may end or attach keys to. Keys matter because a renewal needs write
+    /// permission for each.
+    /// </summary>
     private static IEnumerable<long> LeasesAffectedBy(Command? command) => command switch
     {
         LeaseRevoke revoke => [revoke.Id],
@@ -156,11 +169,14 @@ internal sealed class EarlyRenewals
         _ => [],
     };
 
-    /// <summary>Null for the lease of a put with a time to live: any write of its key ends it.</summary>
+    /// <summary>
+    /// Returns the lease that the command granted or renewed, if any. The implicit lease of a put with a TTL is
+    /// excluded, because any write of its key ends it.
+    /// </summary>
     private LeaseView? RenewedBy(Command command, LogIndex index, KvMachine machine)
     {
         var id = command switch { LeaseGrant grant => grant.Id, LeaseRenew renewal => renewal.Id, _ => 0 };
-        var isKnown = _leases.ContainsKey(id); // Only this thread changes them.
+        var isKnown = _leases.ContainsKey(id); // No lock is needed: only this thread modifies the table.
         return id != 0 && machine.FindLease(id, withKeys: !isKnown) is { } lease && lease.RenewedAt == index.Value
             && !lease.Keys.Any(key => OwnLease.IdOf(key, (ulong)lease.Id) == lease.Id)
             ? lease
@@ -180,7 +196,10 @@ internal sealed class EarlyRenewals
         }
     }
 
-    /// <summary>A session's stamp may make it a retry, or be refused.</summary>
+    /// <summary>
+    /// Returns the lease's TTL if the renewal is certain to succeed, else null. A renewal in a session is never
+    /// certain, since it may be a retry or be refused.
+    /// </summary>
     private long? TtlIfCertain(LeaseRenew renewal) =>
         renewal.Session is null && _barrier == LogIndex.Zero && !IsDoubtful(renewal.Id, renewal.Identity)
         && _leases.TryGetValue(renewal.Id, out var lease) && lease.IsPermitted && lease.Sender == renewal.Identity
@@ -190,8 +209,8 @@ internal sealed class EarlyRenewals
     private bool IsDoubtful(long id, AuthIdentity? sender) =>
         _doubts.TryGetValue(id, out var doubt) && (doubt.Except is null || doubt.Except != sender);
 
-    /// <param name="Sender">Of the last grant or renewal.</param>
-    /// <param name="IsPermitted">Nobody else has attached a key since then.</param>
+    /// <param name="Sender">The sender of the last grant or renewal.</param>
+    /// <param name="IsPermitted">Whether no other sender has attached a key since the last grant or renewal.</param>
     private readonly record struct Renewable(long TtlSeconds, AuthIdentity? Sender, bool IsPermitted);
 
     /// <param name="Last">The last entry that affects the lease.</param>

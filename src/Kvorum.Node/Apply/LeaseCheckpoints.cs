@@ -3,12 +3,13 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Says which leases have lived so long since their last renewal or checkpoint that what is left of them is worth a
-/// log entry: else it would be forgotten when a node starts again. Every node keeps this list, the leader proposes.
+/// Decides when to write a lease's remaining time to the log, so that it survives a restart. That is due one interval
+/// after its last renewal or checkpoint. Every node tracks the leases, and only the leader proposes.
 /// </summary>
 /// <remarks>
-/// A lease shorter than the interval, or renewed within it, costs no entry. The exception is one that was not renewed
-/// since this node started: its interval begins short and doubles, or frequent restarts would keep it alive for ever.
+/// A lease that is shorter than the interval, or renewed within it, needs no checkpoint. For a lease that was not
+/// renewed since this node started, the interval begins short and doubles. Otherwise frequent restarts would keep it
+/// alive forever.
 /// </remarks>
 internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, LeaseClock clock)
 {
@@ -17,19 +18,19 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Place> _leases = [];
 
-    /// <summary>When each of them is looked at next.</summary>
+    /// <summary>The leases, ordered by the tick at which each is checked next.</summary>
     private readonly SortedSet<(long At, long Id)> _queue = [];
 
     private long _now;
     private long _startedAt;
     private ulong _recoveredIndex;
 
-    /// <summary>Leases that are remembered, in both ways.</summary>
+    /// <summary>The sizes of the lease table and of the queue.</summary>
     internal (int Leases, int Queued) Counts => (_leases.Count, _queue.Count);
 
     /// <summary>
-    /// The replica begins at this tick, which is not 0 when its log had to be mended first. Said before it applies
-    /// anything.
+    /// Sets the tick at which the replica starts, which is above 0 after a log repair. Call it before any entry is
+    /// applied.
     /// </summary>
     /// <param name="recoveredIndex">The last entry of the log at the start.</param>
     public void Begin(long now, ulong recoveredIndex = 0)
@@ -40,7 +41,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
         }
     }
 
-    /// <summary>A lease was granted, renewed, noted, or is gone. Applier thread.</summary>
+    /// <summary>
+    /// Records that a lease was granted, renewed, checkpointed or removed. Runs on the applier's thread.
+    /// </summary>
     public void OnChanged(LeaseChange change)
     {
         lock (_lock)
@@ -64,9 +67,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
         }
     }
 
-    /// <summary>Takes note of the time. Replica thread.</summary>
+    /// <summary>Advances time and collects the leases that are due. Runs on the replica's thread.</summary>
     /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
-    /// <returns>What to propose; null for nearly always.</returns>
+    /// <returns>The checkpoint to propose, or null if none is due.</returns>
     public LeaseCheckpoint? Tick(long now, ulong term)
     {
         lock (_lock)
@@ -118,7 +121,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
         _queue.Add((at, id));
     }
 
-    /// <param name="NotedAt">When the log last said how long it lives.</param>
-    /// <param name="QueuedAt">Its place in the queue.</param>
+    /// <param name="NotedAt">The tick at which the lease's last grant, renewal or checkpoint was applied.</param>
+    /// <param name="QueuedAt">The tick under which the lease is queued.</param>
     private readonly record struct Place(ulong RenewedAt, long NotedAt, long QueuedAt);
 }

@@ -3,26 +3,28 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Watches the time of leases: every node from the moment it applies a grant or a renewal, so that a new leader knows
-/// what is left; only the leader proposes that one ends, and the log decides.
+/// Tracks when leases expire. Every node times a lease from the moment it applies a grant or renewal, so that a new
+/// leader knows the remaining time. Only the leader proposes expiries, which take effect through the log.
 /// </summary>
 /// <remarks>
-/// A lease ends an election timeout later than its time to live after the renewal was applied here, because the
-/// client counts from the answer, which may come from a slower node. A new leader waits an election timeout for
-/// clients to find it. After an outage, in which nobody could renew, a lease lasts as long again as the outage, up to
-/// its time to live. Both delays are limited, so that elections and outages cannot keep a dead client's lease for ever.
-/// A long apply is an outage too: a client may be waiting for another response before it renews.
+/// A lease lasts its TTL plus one election timeout, because the client counts from the response, which may come from a
+/// slower node. A new leader waits one election timeout for clients to find it. After an outage that prevented
+/// renewals, a lease lasts at least the outage's duration, capped at its TTL. Both delays are limited, so that a dead
+/// client's lease eventually expires. A long apply counts as an outage, because a client may wait for another response
+/// before it renews.
 /// </remarks>
 /// <param name="clock"><see cref="TickClock.Elapsed"/>.</param>
 internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<long> clock)
 {
-    /// <summary>How many ends of leases are proposed in one tick.</summary>
+    /// <summary>The most lease expiries proposed in one tick.</summary>
     internal const int ExpiredPerTickMax = 256;
 
-    /// <summary>How often outages extend a lease that is not renewed.</summary>
+    /// <summary>The most times that outages can extend a lease between renewals.</summary>
     internal const int ExtensionsMax = 2;
 
-    /// <summary>A new leader does not wait for a lease that has been over for this many election timeouts.</summary>
+    /// <summary>
+    /// A new leader's grace period does not apply to a lease that is overdue by this many election timeouts.
+    /// </summary>
     private const int OverdueElections = 3;
 
     private readonly Lock _lock = new();
@@ -31,11 +33,14 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
     private ulong _term;
     private long _notBefore;
 
-    /// <summary>The election that follows every start is no outage.</summary>
+    /// <summary>
+    /// The last tick at which clients could renew. It starts in the future, so that the election after startup does not
+    /// count as an outage.
+    /// </summary>
     private long _renewableAt = clock() + (2 * electionTicks);
     private (long End, long Ticks) _outage = (long.MinValue / 2, 0);
 
-    /// <summary>Places in the queue, stale ones too.</summary>
+    /// <summary>The number of items in the queue, including stale ones.</summary>
     internal int Queued
     {
         get
@@ -63,7 +68,7 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
             }
             else
             {
-                // A checkpoint of the same renewal makes no lease longer, and keeps what an outage has added.
+                // A checkpoint never lengthens a lease, but preserves an extension from an outage.
                 var deadline = clock() + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
                 var seconds = (int)Math.Min(change.TtlSeconds, int.MaxValue);
@@ -82,7 +87,8 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
             var now = clock();
             if (now - _renewableAt >= electionTicks)
             {
-                // It began an election timeout before it was noticed. The rest of an earlier one is still owed.
+                // The outage began an election timeout before it was detected. Carry over any extension left from an
+                // earlier one.
                 var owed = _outage.End + _outage.Ticks - _renewableAt;
                 _outage = (now, Math.Max(now - _renewableAt + electionTicks, owed));
             }
@@ -91,9 +97,9 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
         }
     }
 
-    /// <summary>Tells which leases are over. Replica thread.</summary>
+    /// <summary>Collects the leases that have expired. Runs on the replica's thread.</summary>
     /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
-    /// <param name="expired">Receives what to propose.</param>
+    /// <param name="expired">Receives the expiry commands to propose.</param>
     /// <param name="isStalled">Applying has stalled for so long that it will count as an outage once it ends.</param>
     public void Tick(ulong term, List<LeaseExpire> expired, bool isStalled = false)
     {
@@ -127,14 +133,14 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
                     expired.Add(new LeaseExpire(next.Id, next.RenewedAt, term));
                 }
 
-                // It is looked at again, should the stall end or the proposal come to nothing.
+                // Check the lease again later, in case the stall ends or the proposal is lost.
                 Schedule(next.Id, lease with { Deadline = now + electionTicks });
             }
         }
     }
 
-    /// <summary>What is left of a lease's time, in whole seconds; 0 when it is over. Any thread.</summary>
-    /// <remarks>A follower promises no extension: its outage may have been its own.</remarks>
+    /// <summary>Returns a lease's remaining time in whole seconds, or 0 if it has expired. Thread-safe.</summary>
+    /// <remarks>A follower does not add the extension for an outage, which may have affected only itself.</remarks>
     public long SecondsLeft(long id)
     {
         lock (_lock)
@@ -145,7 +151,9 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
         }
     }
 
-    /// <summary>What a checkpoint says is left. Rounded up: a lease may live longer, never shorter.</summary>
+    /// <summary>
+    /// Returns the remaining seconds to record in a checkpoint, rounded up so that the lease never expires early.
+    /// </summary>
     public long SecondsToKeep(long id)
     {
         lock (_lock)
@@ -174,9 +182,7 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
         }
     }
 
-    /// <summary>
-    /// Renewals leave their lease's former place in the queue: those are thrown out when they are the most.
-    /// </summary>
+    /// <summary>Rebuilds the queue without the stale items that renewals leave behind.</summary>
     private void DropStale()
     {
         var valid = _queue.UnorderedItems
@@ -185,7 +191,7 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
         _queue.EnqueueRange(valid.Select(item => (item.Element, item.Priority)));
     }
 
-    /// <param name="Seconds">What the log last said is left of it.</param>
-    /// <param name="Extensions">How many it may still get.</param>
+    /// <param name="Seconds">The remaining time according to the last grant, renewal or checkpoint.</param>
+    /// <param name="Extensions">The number of outage extensions that the lease may still get.</param>
     private readonly record struct Timing(long Deadline, ulong RenewedAt, int Seconds, int Extensions);
 }

@@ -10,13 +10,18 @@ public sealed class LogMarks
 {
     internal const int MarksMax = 16_384;
 
-    /// <summary>A merged mark spans at most this fraction of its age, if that frees enough room.</summary>
+    /// <summary>
+    /// A merged mark spans at most its age divided by this number, unless that removes too few marks.
+    /// </summary>
     private const int AgeDivisor = 1_024;
 
     /// <summary>A leader that was silent for longer may have committed entries meanwhile.</summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>An entry is late if it waits for one to two of these after its commit became known.</summary>
+    /// <summary>
+    /// The interval for sampling the commit index. An entry counts as late if it is still unapplied one to two
+    /// intervals after its commit became known.
+    /// </summary>
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
@@ -24,7 +29,7 @@ public sealed class LogMarks
     private ulong _lateThrough;
     private ulong _term;
 
-    // Replica's thread.
+    // These fields are used only on the replica's thread.
     private bool _seeksLeader;
     private ulong _commit;
     private (Term Term, TimeSpan At)? _heard;
@@ -62,7 +67,7 @@ public sealed class LogMarks
     }
 
     /// <summary>The last mark up to a Unix time, or else the first.</summary>
-    /// <returns>Also whether the store had its revision at that time, to within a second.</returns>
+    /// <returns>The mark, and whether its revision was the store's revision at that time, to within a second.</returns>
     public (LogMark Mark, bool IsExact) At(long milliseconds)
     {
         lock (_lock)
@@ -80,7 +85,7 @@ public sealed class LogMarks
 
     /// <summary>Finds the entries that will be applied late: after an election or a silence, or with lag.</summary>
     /// <param name="term">The node's term before the message.</param>
-    /// <param name="now">Of a monotonic clock.</param>
+    /// <param name="now">The current time on a monotonic clock.</param>
     internal void OnReceived(Message message, Term term, bool hasLeader, TimeSpan now)
     {
         _seeksLeader |= !hasLeader;
@@ -97,7 +102,8 @@ public sealed class LogMarks
             _backlogUntil = now + SampleInterval;
         }
 
-        // A heartbeat names only commits that this node has received, so it does not end the search.
+        // A heartbeat's commit index is capped at this node's log, so only an append reveals how far behind the node
+        // is.
         var commit = message is Heartbeat beat ? beat.Commit.Index : ((AppendEntries)message).Commit;
         _commit = Math.Max(_commit, commit.Value);
         if ((_seeksLeader && message is AppendEntries) || now < _backlogUntil)
@@ -114,7 +120,10 @@ public sealed class LogMarks
         (_seeksLeader, _heard) = (_seeksLeader && message is Heartbeat, (message.Term, now));
     }
 
-    /// <summary>The entries up to this one were committed earlier than this node will apply them.</summary>
+    /// <summary>
+    /// Records that the entries up to this index are applied late, so that their apply time does not indicate their
+    /// commit time.
+    /// </summary>
     internal void ExpectLate(ulong index)
     {
         lock (_lock)
@@ -129,7 +138,8 @@ public sealed class LogMarks
         {
             var last = _marks.Count == 0 ? default : _marks[^1];
 
-            // An earlier leader may have acknowledged the entries of its term at any time before.
+            // Entries of an earlier term count as late, since their leader may have acknowledged them at any earlier
+            // time.
             var isLate = last.Index < _lateThrough || last.Term < Volatile.Read(ref _term);
             mark = isLate ? mark with { FromMilliseconds = 0 } : mark;
             if (_marks.Count > 0 && last.UntilMilliseconds == mark.UntilMilliseconds

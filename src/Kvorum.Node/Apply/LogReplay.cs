@@ -92,7 +92,7 @@ public sealed class LogReplay(IEngine engine)
         _machine.Publish();
         while (engine.DoMaintenance())
         {
-            // Compacted rows go at once, so that memory follows the state and not the length of the log.
+            // Drop compacted rows now, so that memory use depends on the state's size and not on the log's length.
         }
     }
 }

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Knows whether a restarted node has again reached every state that it showed before. That point is named by the
-/// <see cref="AppliedFile"/>, or else by the first read index that a leader confirms (thesis §6.4).
+/// Tracks whether a restarted node has caught up with every state that it served before. The target index comes from
+/// the <see cref="AppliedFile"/>, or else from the first read index that a leader confirms (thesis §6.4).
 /// </summary>
 internal sealed class RestartProgress
 {
@@ -13,16 +13,21 @@ internal sealed class RestartProgress
     private LogIndex _applied;
     private LogIndex? _target;
 
-    /// <summary>Any thread. Once false, it stays false.</summary>
+    /// <summary>Whether the node has yet to reach the target index. Once false, it stays false. Thread-safe.</summary>
     public bool IsOutdated => !_reached.Task.IsCompleted;
 
     /// <summary>Completes when the node is no longer outdated.</summary>
     public Task Reached => _reached.Task;
 
-    /// <summary>Any thread. Once false, it stays false.</summary>
+    /// <summary>
+    /// Whether the target index is still unknown. Once false, it stays false. Any thread may read it.
+    /// </summary>
     public bool NeedsReadIndex => _target is null;
 
-    /// <summary>Replica's thread. Nothing that the node showed before its start lies beyond this index.</summary>
+    /// <summary>
+    /// Sets the target, unless it is already known. The index must cover every state that the node served before its
+    /// restart. Runs on the replica's thread.
+    /// </summary>
     public void OnTarget(LogIndex index)
     {
         if (_target is null)
@@ -35,7 +40,7 @@ internal sealed class RestartProgress
         }
     }
 
-    /// <summary>Applier's thread, after it has published the entry's state.</summary>
+    /// <summary>Records the applied index. The applier calls it after publishing that state.</summary>
     public void OnApplied(LogIndex applied)
     {
         if (IsOutdated)

@@ -11,7 +11,7 @@ internal sealed class RevisionTimes(long sampleTicks)
 
     internal int Samples => _samples.Count;
 
-    /// <param name="oldest">The oldest revision that is still asked about.</param>
+    /// <param name="oldest">The oldest revision that may still be queried.</param>
     public void Add(long now, long revision, long oldest)
     {
         if (_samples is [.., var last] && (revision <= last.Revision || now < last.Tick + sampleTicks))

@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Turns the leader's clock into log indexes: samples the applied index now and then, and when a sample is older than
-/// the idle limit, sessions last used before it may be forgotten. The decision itself is a log entry, the same on every
-/// replica.
+/// Decides when idle client sessions expire. It samples the applied index periodically, and once a sample is older than
+/// the idle limit, sessions last used before that index may expire. The expiry is a log entry, so all replicas agree on
+/// it.
 /// </summary>
 internal sealed class SessionClock(long idleTicksMax)
 {

@@ -6,8 +6,9 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The file "applied" (docs/formats.md). While it exists, the node has applied nothing beyond the entry that it names.
-/// So a restarted node that applies its log up to that entry has every state that it showed, and needs no leader.
+/// The file "applied" (docs/formats.md). While it exists, the node has applied nothing beyond the entry that it
+/// records. So a restarted node that replays its log up to that entry is as current as before, and needs no leader to
+/// serve local reads.
 /// </summary>
 /// <remarks>
 /// It is written when the node stops or has lost its quorum, so ordinary writes never wait for it. Only the applier's
@@ -22,7 +23,9 @@ internal sealed class AppliedFile(IDisk disk, string directory)
 
     private readonly string _path = Path.Combine(directory, Name);
 
-    /// <summary>Null if there is no file. An invalid file has the default, which covers no entry.</summary>
+    /// <summary>
+    /// The file's content, or null if there is no file. An invalid file is represented by zeros, which cover no entry.
+    /// </summary>
     private (EntryId Applied, EntryId Last)? _saved;
 
     private static ReadOnlySpan<byte> Magic => "KVAPPLD1"u8;
@@ -50,7 +53,9 @@ internal sealed class AppliedFile(IDisk disk, string directory)
         return isValid ? applied : null;
     }
 
-    /// <summary>A full disk is no error: the next start then waits for a leader.</summary>
+    /// <summary>
+    /// Writes the file durably. A full disk is ignored, and only makes the next startup wait for a leader.
+    /// </summary>
     /// <param name="last">The end of the log.</param>
     public void Save(EntryId applied, EntryId last)
     {
@@ -74,7 +79,7 @@ internal sealed class AppliedFile(IDisk disk, string directory)
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // What was written is either true or fails its checksum.
+            // The file is now either correct or fails its checksum, and both are safe.
         }
     }
 

@@ -37,10 +37,10 @@ internal sealed class DamagedDirectory
         LastSeen = _snapshots.Select(snapshot => snapshot.LastIncluded.Index).Append(_log.LastSeen).Max().Value;
     }
 
-    /// <summary>What was found damaged so far, a sentence each.</summary>
+    /// <summary>The damage found so far, with one sentence per problem.</summary>
     public IReadOnlyList<string> Problems => _problems;
 
-    /// <summary>The last entry that any file shows the node to have had.</summary>
+    /// <summary>The highest log index found in any of the node's files.</summary>
     public ulong LastSeen { get; private set; }
 
     /// <inheritdoc cref="WalRemains.IsEndKnown"/>
@@ -50,13 +50,16 @@ internal sealed class DamagedDirectory
     /// <param name="enginePath">Where the node's engine is, for messages.</param>
     /// <param name="openKept">Opens a copy of that engine; null if the node has none on disk.</param>
     /// <param name="openEmpty">Opens an engine without rows.</param>
-    /// <param name="export">Reads every row, so it may find an engine damaged. It then gets another state.</param>
+    /// <param name="export">
+    /// Exports the state. If it finds the engine corrupt while reading the rows, it is called again with a state from
+    /// another source.
+    /// </param>
     /// <exception cref="InvalidDataException">An intact entry cannot be applied.</exception>
     public T Rebuild<T>(
         string enginePath, Func<IEngine>? openKept, Func<IEngine> openEmpty, Func<RebuiltState, T> export)
         where T : class
     {
-        // Snapshots that are newer than the engine come before it, and the others after it.
+        // Try the snapshots that are newer than the engine, then the engine, then the older snapshots.
         var snapshots = new Queue<StoredSnapshot>(_snapshots);
         try
         {
@@ -186,12 +189,13 @@ internal sealed class DamagedDirectory
                 machine.Publish();
                 while (machine.Engine.DoMaintenance())
                 {
-                    // Compacted rows go at once, so that memory follows the state and not the length of the log.
+                    // Drop compacted rows now, so that memory use depends on the state's size and not on the log's
+                    // length.
                 }
             }
         }
 
-        // A promotion with this incarnation shows that peers have made up for the loss.
+        // An earlier loss no longer matters if this incarnation was promoted, since the node had caught up by then.
         if (!_hasLostEntries && _identity is { MayVote: false } own
             && members.Find(own.Node)?.Incarnation != own.Incarnation)
         {

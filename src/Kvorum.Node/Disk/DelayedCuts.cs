@@ -2,15 +2,15 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>Keeps compacted entries on disk for <see cref="NodeOptions.LogCutDelay"/>. Replica's thread.</summary>
+/// <summary>Delays log truncations by <see cref="NodeOptions.LogCutDelay"/>. Used on the replica's thread.</summary>
 internal sealed class DelayedCuts(long delayTicks)
 {
-    /// <summary>At most one for each tick of the delay.</summary>
+    /// <summary>The pending truncations: at most one for each tick of the delay.</summary>
     private readonly Queue<(long Tick, EntryId Kept)> _cuts = new();
     private EntryId? _requested;
     private long _now;
 
-    /// <returns>False if the caller must cut the log now.</returns>
+    /// <returns>False if the caller must truncate the log now.</returns>
     public bool TryDelay(EntryId kept, bool isUrgent)
     {
         if (isUrgent || delayTicks == 0)
@@ -29,7 +29,7 @@ internal sealed class DelayedCuts(long delayTicks)
         _requested = null;
     }
 
-    /// <returns>Where to cut the log now; usually null.</returns>
+    /// <returns>The entry up to which to truncate the log, or null if no truncation is due.</returns>
     public EntryId? Tick(bool isUrgent)
     {
         _now++;

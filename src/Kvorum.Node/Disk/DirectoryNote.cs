@@ -2,15 +2,13 @@ using Kvorum.Storage;
 
 namespace Kvorum.Node;
 
-/// <summary>
-/// A small file that whoever hosts a node keeps in the node's data directory, as durable as what the node keeps there.
-/// </summary>
+/// <summary>Reads and durably writes small metadata files that a node's host keeps in the data directory.</summary>
 public static class DirectoryNote
 {
-    /// <summary>The largest note, in bytes.</summary>
+    /// <summary>The maximum size of a metadata file, in bytes.</summary>
     public const int BytesMax = 1024 * 1024;
 
-    /// <summary>The note; null when there is none.</summary>
+    /// <summary>Returns the file's content, or null if it does not exist.</summary>
     /// <exception cref="IOException">It cannot be read, or is larger than <see cref="BytesMax"/>.</exception>
     public static byte[]? Read(string dataPath, string name)
     {
@@ -33,11 +31,11 @@ public static class DirectoryNote
             : throw new IOException($"{path}: the file changed while being read.");
     }
 
-    /// <exception cref="IOException">This build does not support the cluster version that a note names.</exception>
+    /// <exception cref="IOException">This build does not support the given cluster version.</exception>
     public static void CheckVersion(string dataPath, int version) =>
         DataDirectory.CheckVersion(dataPath, version, Kv.ClusterVersion.Latest);
 
-    /// <summary>Replaces the note durably; after a crash on the way it is the old or the new one.</summary>
+    /// <summary>Replaces the file atomically and durably, and creates the directory if necessary.</summary>
     /// <exception cref="IOException">It could not be made durable.</exception>
     public static void Save(string dataPath, string name, ReadOnlySpan<byte> bytes)
     {
@@ -45,7 +43,10 @@ public static class DirectoryNote
         SaveInExisting(dataPath, name, bytes);
     }
 
-    /// <summary>As <see cref="Save"/>, but does not make the directory private: it may be /var/lib.</summary>
+    /// <summary>
+    /// Like <see cref="Save"/>, but leaves the directory's permissions alone, since it may be a shared one such as
+    /// /var/lib.
+    /// </summary>
     /// <exception cref="IOException">It could not be made durable.</exception>
     public static void SaveInExisting(string dataPath, string name, ReadOnlySpan<byte> bytes)
     {

@@ -4,15 +4,15 @@ using Kvorum.Storage;
 
 namespace Kvorum.Node;
 
-/// <summary>What a conversion found equal in the old engine and the new one.</summary>
+/// <summary>The values that a conversion verified to be equal in the old and the new engine.</summary>
 /// <param name="Applied">The last log entry whose effects were moved; 0 when there were none yet.</param>
 /// <param name="StateHash">The running hash as of that entry.</param>
 /// <param name="RowsHash">A checksum over all rows that can be read.</param>
 public sealed record ConversionResult(ulong Applied, long Revision, long KeyCount, ulong StateHash, uint RowsHash);
 
 /// <summary>
-/// Moves the rows of a node that does not run between an engine in memory, which lives of snapshots, and one that keeps
-/// them in files. The log stays as it is: the node goes on in it from where its rows are.
+/// Converts a stopped node's data between the in-memory engine, which persists through snapshots, and an on-disk
+/// engine. The log is unchanged, and the node replays it from the last converted entry.
 /// </summary>
 public sealed class EngineConversion : IDisposable
 {
@@ -30,16 +30,16 @@ public sealed class EngineConversion : IDisposable
 
     public ulong Node { get; }
 
-    /// <summary>Takes the directory, so that no node starts in it meanwhile.</summary>
-    /// <exception cref="IOException">It is in use, damaged, or no node's.</exception>
+    /// <summary>Locks the data directory, so that no node starts during the conversion.</summary>
+    /// <exception cref="IOException">The directory is in use, damaged, or not a node's data directory.</exception>
     public static EngineConversion Open(string dataPath, string ownerNote) => new(dataPath, ownerNote);
 
     /// <summary>
-    /// Writes all that an engine on disk has as a snapshot, and compares what comes out of it. Then the engine can be
-    /// removed.
+    /// Writes an on-disk engine's state as a snapshot, then loads the snapshot and compares the two. Afterwards the
+    /// engine can be removed.
     /// </summary>
-    /// <param name="engine">The node's; stays open.</param>
-    /// <param name="progress">Hears of bytes written.</param>
+    /// <param name="engine">The node's engine, which stays open.</param>
+    /// <param name="progress">Called with the size of each write, in bytes.</param>
     /// <exception cref="EngineCorruptException">
     /// The two differ, or the engine is damaged: nothing was changed.
     /// </exception>
@@ -50,7 +50,7 @@ public sealed class EngineConversion : IDisposable
         EngineSnapshots.Restore(machine, snapshots);
         if (snapshots.Newest is not { } newest || machine.Kept is not { Entry: { Index.Value: > 0 } last })
         {
-            // The log still begins at its beginning: it has everything.
+            // The log was never truncated, so it can rebuild the entire state.
             return ResultOf(machine);
         }
 
@@ -73,8 +73,8 @@ public sealed class EngineConversion : IDisposable
     }
 
     /// <summary>Loads the newest snapshot into a new engine on disk, and compares the two.</summary>
-    /// <param name="engine">Empty; stays open.</param>
-    /// <param name="progress">Hears of bytes read.</param>
+    /// <param name="engine">An empty engine, which stays open.</param>
+    /// <param name="progress">Called with the size of each read, in bytes.</param>
     /// <exception cref="EngineCorruptException">The two differ: remove the new engine.</exception>
     public ConversionResult ToDisk(IEngine engine, Action<long> progress)
     {

@@ -5,20 +5,24 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Snapshots without a body, of a node whose engine still has its rows after a restart: they say up to where the engine
-/// has them for sure, and let the log be cut there. They are never sent: a peer that needs one makes the node write a
-/// whole one.
+/// Handles snapshots without a body, which a node with a persistent engine uses. Such a snapshot only records the entry
+/// up to which the engine is durable, so that the log can be truncated. It is never sent: the node writes a full
+/// snapshot when a peer needs one.
 /// </summary>
 internal static class EngineSnapshots
 {
-    /// <summary>The engine is durable up to an entry at least.</summary>
+    /// <summary>
+    /// Publishes a snapshot without a body. The engine must be durable at least up to <paramref name="last"/>.
+    /// </summary>
     public static SnapshotDescriptor Publish(SnapshotStore snapshots, EntryId last, Membership membership)
     {
         using var writer = snapshots.Create(last, membership);
         return writer.Publish();
     }
 
-    /// <summary>Whether the state is in this node's engine and nowhere else. False when the snapshot is gone.</summary>
+    /// <summary>
+    /// Whether the snapshot has no body, so that its state is only in the engine. False if the snapshot was deleted.
+    /// </summary>
     /// <exception cref="SnapshotCorruptException">Its bytes do not match their checksums.</exception>
     public static bool IsWithoutBody(SnapshotStore snapshots, SnapshotDescriptor snapshot)
     {
@@ -32,8 +36,10 @@ internal static class EngineSnapshots
         return body.Read(first) == 0;
     }
 
-    /// <summary>Fills the state machine from the newest snapshot, unless its engine has that much already.</summary>
-    /// <exception cref="EngineCorruptException">The engine lacks what the log no longer has.</exception>
+    /// <summary>
+    /// Restores the state machine from the newest snapshot, unless the engine is already at least as new.
+    /// </summary>
+    /// <exception cref="EngineCorruptException">The engine lacks entries that the log no longer has.</exception>
     public static void Restore(KvMachine machine, SnapshotStore snapshots)
     {
         if (snapshots.Newest is not { } snapshot || snapshot.LastIncluded.Index <= machine.Applied)
@@ -65,8 +71,8 @@ internal static class EngineSnapshots
     }
 
     /// <summary>
-    /// What is committed is applied before the own disk has it, so an engine can be ahead of the log that was found.
-    /// Then it counts as a snapshot that the log begins anew behind.
+    /// Publishes a snapshot without a body if the engine is ahead of the recovered log, so that the log can restart
+    /// after it. That can happen because committed entries may be applied before they are locally durable.
     /// </summary>
     /// <returns>The newest snapshot.</returns>
     public static SnapshotDescriptor? Follow(
@@ -80,7 +86,7 @@ internal static class EngineSnapshots
     }
 
     /// <summary>The members as of the last entry applied.</summary>
-    /// <param name="before">Those that no entry has changed.</param>
+    /// <param name="before">The membership to return if the engine has stored none.</param>
     public static Membership MembersOf(KvMachine machine, Membership before) =>
         MembersOf(machine.Kept?.Members ?? default, before);
 

@@ -6,34 +6,41 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Takes a snapshot that holds the files of the leader's engine. The snapshot worker verifies them, and the applier
-/// switches to them. Whatever fails before that switch is answered with a refusal, and the leader sends rows.
+/// Receives a snapshot that consists of the leader's engine files. The snapshot worker verifies them, and the applier
+/// switches to them. After a failure before that switch, this node refuses the files and the leader sends rows instead.
 /// </summary>
 internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, ILogger logger)
 {
-    /// <summary>In place of the next offset. Only a leader that has sent files gets it.</summary>
+    /// <summary>
+    /// The value sent as the next offset to refuse the files. Only a leader that has sent files receives it.
+    /// </summary>
     public const ulong Refusal = long.MaxValue;
 
     private volatile SnapshotDescriptor? _refused;
     private volatile Delivery? _verified;
 
-    /// <summary>The disk had room for this one when its first bytes arrived.</summary>
+    /// <summary>The snapshot that passed the disk space check when its first bytes arrived.</summary>
     private SnapshotDescriptor? _admitted;
 
-    /// <summary>The last entry of the files that were verified last.</summary>
+    /// <summary>The last log index in the most recently verified files.</summary>
     public LogIndex? Verified => _verified?.Snapshot.LastIncluded.Index;
 
-    /// <summary>Whether a failure with files leaves the node's own state and disk fit for rows.</summary>
+    /// <summary>
+    /// Whether the error leaves the node's state and disk intact, so that the transfer can fall back to rows.
+    /// </summary>
     public static bool IsHarmless(Exception error) => error is (IOException and not SyncFailedException)
         or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;
 
-    /// <summary>The response to a chunk of files that are dealt with already; null for any other.</summary>
+    /// <summary>Returns the response to a chunk whose files are already verified or refused; otherwise null.</summary>
     public ChunkWritten? ResponseTo(WriteChunk write) =>
-        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // The applier answers.
+        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // The applier responds.
         : write.Snapshot == _refused ? new ChunkWritten(write.From, write.Snapshot, Refusal)
         : null;
 
-    /// <summary>Goes on after a chunk was stored. Worker's thread.</summary>
+    /// <summary>
+    /// Checks disk space after a chunk was stored, and verifies the files after the last one. Runs on the snapshot
+    /// worker's thread.
+    /// </summary>
     /// <param name="next">The first byte that is missing.</param>
     /// <returns>The response; null once the files are verified, and wait for <see cref="TryInstall"/>.</returns>
     public ChunkWritten? OnStored(WriteChunk write, ulong next)
@@ -45,7 +52,8 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
             if (snapshot != _admitted || next == snapshot.Length)
             {
                 var length = (long)Math.Min(snapshot.Length, long.MaxValue / 4);
-                engine.DemandRoomFor((2 * length) - (long)next); // The rest of the stream, and the files in it.
+                // Space is needed for the rest of the stream and for the extracted files.
+                engine.DemandRoomFor((2 * length) - (long)next);
                 _admitted = snapshot;
             }
 
@@ -85,7 +93,8 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
             return false;
         }
 
-        // The log is reset next. After a crash before this, a start finds the engine ahead of the log, and follows it.
+        // The log is reset next. After a crash before this line, recovery finds the engine ahead and resets the log to
+        // it.
         snapshots.PublishWithoutBody(snapshot.LastIncluded, snapshot.Membership);
         Log.FilesInstalled(logger, snapshot.LastIncluded.ToString(), snapshot.Length);
         return true;
@@ -98,8 +107,13 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
         return new ChunkWritten(leader, snapshot, Refusal);
     }
 
-    /// <summary>Checks the last entry, and adds the members, which no entry may have named yet.</summary>
-    /// <remarks>It loads no sessions or leases: a small heap has no room for them beside the live ones.</remarks>
+    /// <summary>
+    /// Verifies the received engine's last entry and stores the membership, which it lacks if no entry has changed the
+    /// members.
+    /// </summary>
+    /// <remarks>
+    /// Sessions and leases are not loaded, because a small heap cannot hold them in addition to the live ones.
+    /// </remarks>
     private static void Accept(IEngine received, SnapshotDescriptor snapshot)
     {
         var last = KvMachine.KeptBy(received).Entry;

@@ -9,12 +9,17 @@ namespace Kvorum.Node;
 /// <param name="formatOf">The <see cref="IFileEngine.FileFormat"/> in a peer's last handshake.</param>
 internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<ulong, ulong> formatOf, ILogger logger)
 {
-    /// <summary>Files may be twice as large as compressed rows. Below this rate, that outweighs CPU time.</summary>
+    /// <summary>
+    /// The lowest rate limit at which files are sent. They may be twice as large as compressed rows, which at lower
+    /// rates outweighs the CPU time saved.
+    /// </summary>
     public const long BytesPerSecondMin = 8 << 20;
 
     private readonly Lock _lock = new();
 
-    /// <summary>The peers for which files have failed. They get rows until they have installed a snapshot.</summary>
+    /// <summary>
+    /// The peers for which a file transfer has failed. They get rows until they have installed a snapshot.
+    /// </summary>
     private readonly SortedSet<NodeId> _failed = [];
 
     public bool SendsTo(NodeId peer)
@@ -27,7 +32,10 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
         }
     }
 
-    /// <summary>Notes a refusal, which Raft then sees as a request to start again. Replica's thread.</summary>
+    /// <summary>
+    /// Records a peer's refusal of files, and rewrites it so that Raft restarts the transfer. Runs on the replica's
+    /// thread.
+    /// </summary>
     public InstallSnapshotReply OnReply(InstallSnapshotReply reply)
     {
         lock (_lock)
@@ -46,14 +54,21 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
         }
     }
 
-    /// <summary>Publishes a snapshot of a checkpoint, which may be later than the entry. Worker's thread.</summary>
-    /// <param name="keepReserve">Hears of the bytes that are about to be written, and may throw.</param>
-    /// <param name="otherWork">Is called regularly. Its failure is not one of the files, and is passed on.</param>
-    /// <returns>Null if there is none.</returns>
+    /// <summary>
+    /// Publishes a snapshot of an engine checkpoint, which may be newer than <paramref name="applied"/>. Runs on the
+    /// snapshot worker's thread.
+    /// </summary>
+    /// <param name="keepReserve">
+    /// Called with the size of each write before it is made. It throws if disk space is short.
+    /// </param>
+    /// <param name="otherWork">
+    /// Called regularly during the write. Its exceptions propagate, and do not count as a failed file transfer.
+    /// </param>
+    /// <returns>The snapshot, or null if none was written.</returns>
     public SnapshotDescriptor? TryWrite(
         NodeId peer, EntryId applied, Membership membership, Action<int> keepReserve, Action otherWork)
     {
-        // The checkpoint could hold a received state of which Raft has yet to hear.
+        // The checkpoint could contain a received snapshot whose installation has not been reported to Raft yet.
         if (files.Snapshots.Newest?.LastIncluded.Index > applied.Index || files.Receiver.Verified > applied.Index)
         {
             return null;

@@ -6,8 +6,8 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The data directory in the making of a node whose new cluster begins with a state instead of with nothing. Until it
-/// is disposed no node can use it.
+/// Builds the data directory for a node of a new cluster that starts from an existing state. The directory is locked
+/// until this object is disposed.
 /// </summary>
 public sealed class InitialDirectory : IDisposable
 {
@@ -26,10 +26,11 @@ public sealed class InitialDirectory : IDisposable
     /// <exception cref="IOException">It could not be created.</exception>
     public static void CreateDurably(string path) => new FileDisk().CreateDirectory(path);
 
-    /// <summary>Makes the directory, which must not be a node's yet, and keeps others out.</summary>
+    /// <summary>Creates and locks the directory, which must not hold a node's data yet.</summary>
     /// <exception cref="ArgumentException">An option is out of range; the message names it.</exception>
     /// <exception cref="IOException">
-    /// It is a node's, in use, or could not be made. Whatever is in it may be somebody else's: leave it there.
+    /// The directory holds a node's data, is in use, or could not be created. Do not delete it, since its contents may
+    /// belong to another node.
     /// </exception>
     public static InitialDirectory Open(NodeOptions options)
     {
@@ -51,8 +52,8 @@ public sealed class InitialDirectory : IDisposable
     }
 
     /// <summary>
-    /// Writes the state as a Raft snapshot; when this returns it is durable. Every node of the cluster needs the same
-    /// state, and votes when it has met all the others once, as with an empty directory.
+    /// Durably writes the state as a Raft snapshot. Every node of the cluster needs the same state. As with an empty
+    /// directory, a node votes only after it has contacted all the others.
     /// </summary>
     /// <exception cref="IOException">It could not be made durable: remove the directory.</exception>
     public void Write(KvCapture state)

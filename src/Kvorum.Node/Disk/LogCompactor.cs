@@ -8,17 +8,19 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, long logBytes, TimeProvider time)
 {
-    /// <summary>How long to wait after a snapshot for which there was no room; doubled each time.</summary>
+    /// <summary>
+    /// The first retry delay after a snapshot failed for lack of space. It doubles with each failure.
+    /// </summary>
     private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RetryMax = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// The engine still has its rows after a restart: a snapshot costs about nothing, however large the state is.
+    /// Whether the engine is persistent, which makes a snapshot nearly free regardless of the state's size.
     /// </summary>
     public bool IsStateKept { get; init; }
 
-    /// <summary>So many entries reach the minimum, whatever their size.</summary>
+    /// <summary>The number of entries that satisfies the minimum log size, whatever their size in bytes.</summary>
     public long? EntriesMin { get; init; }
 
     /// <summary>Entries since the last snapshot.</summary>
@@ -37,7 +39,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     private TaskCompletionSource? _next;
     private Exception? _stopped;
 
-    /// <summary>The last snapshot did not fit on the disk; another is tried by itself, after a pause.</summary>
+    /// <summary>Whether the last snapshot did not fit on the disk. It is retried automatically after a delay.</summary>
     public bool HasFailed
     {
         get
@@ -49,10 +51,10 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         }
     }
 
-    /// <summary>Replaces the minimum, which a small disk has no room for.</summary>
+    /// <summary>Sets the log size that triggers a snapshot, which must be lower on a small disk.</summary>
     public void LimitLog(long bytes) => Volatile.Write(ref _logBytesMin, bytes);
 
-    /// <summary>Counts what was appended. True: take a snapshot now.</summary>
+    /// <summary>Counts appended entries, and returns whether to take a snapshot now.</summary>
     public bool OnAppended(IReadOnlyList<LogEntry> entries)
     {
         var bytes = BytesOf(entries);
@@ -109,12 +111,14 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
             _isTaking = false;
             _failedAt = time.GetTimestamp();
             _next?.TrySetException(error);
-            _ = _next?.Task.Exception; // The callers may have cancelled.
+            _ = _next?.Task.Exception; // Observe the exception, since the callers may have cancelled.
             _next = null;
         }
     }
 
-    /// <summary>True once, some time after a failure: take a snapshot now. It is what makes room in the log.</summary>
+    /// <summary>
+    /// Returns true once when a failed snapshot should be retried. Only a snapshot allows log space to be freed.
+    /// </summary>
     public bool IsRetryDue()
     {
         lock (_lock)
@@ -131,7 +135,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         }
     }
 
-    /// <summary>What entries take in the log, in bytes.</summary>
+    /// <summary>Returns the encoded size of the entries, in bytes.</summary>
     public static long BytesOf(IReadOnlyList<LogEntry> entries)
     {
         long bytes = 0;
@@ -143,7 +147,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
         return bytes;
     }
 
-    /// <summary>The node has stopped: no snapshot will come.</summary>
+    /// <summary>Fails current and future waits for a snapshot, because the node has stopped.</summary>
     public void Stop(Exception reason)
     {
         lock (_lock)

@@ -5,32 +5,35 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Opens the log. One that is damaged in the middle is mended with what peers have, and then nothing was forgotten; of
-/// any other damage what is provably intact is kept, the vote is given up durably before anything else changes, and the
-/// rest comes from the leader.
+/// Opens the log and handles corruption. A log that is corrupt only in the middle is repaired from peers, and loses
+/// nothing. Any other corrupt log is salvaged: the node first gives up its vote durably, then keeps the provably intact
+/// entries and receives the rest from the leader.
 /// </summary>
 /// <remarks>
-/// A node that lost log entries or its vote must never act as if it had them (protocol-aware recovery, Alagappan and
-/// others, FAST 2018). To its peers it is a replaced directory: another incarnation, sent the log, not counted.
+/// A node that lost log entries or its vote must never act as if it had them (protocol-aware recovery, Alagappan et
+/// al., FAST 2018). Peers treat it like a replaced directory: it has a new incarnation and receives the log, but counts
+/// in no quorum.
 /// </remarks>
 internal sealed class LogRepair(
     NodeOptions options, IDisk disk, DataDirectory directory, SnapshotStore snapshots, ulong newIncarnation,
     ILogger logger)
 {
-    /// <summary>What a kept entry takes beside its payload: the headers of its records, its places in lists.</summary>
+    /// <summary>The memory of a salvaged entry besides its payload: record headers and list slots.</summary>
     private const int KeptOverheadBytes = 256;
 
     private SalvagedLog _kept = SalvagedLog.Nothing;
     private string _problem = "";
     private string _lost = "";
 
-    /// <summary>Why this start gave up its vote; null when the log was whole, or was mended.</summary>
+    /// <summary>
+    /// Why the node gave up its vote during this startup; null if the log was intact or was repaired.
+    /// </summary>
     public string? Reason { get; private set; }
 
-    /// <summary>What is left of a log that is to be mended.</summary>
+    /// <summary>The intact parts of a log that needs repair from peers.</summary>
     public BrokenLog? Broken { get; private set; }
 
-    /// <summary>What the directory says of itself by now.</summary>
+    /// <summary>The data directory's current identity.</summary>
     public NodeIdentity Identity => directory.Identity;
 
     private WalOptions WalOptions => new()
@@ -43,7 +46,7 @@ internal sealed class LogRepair(
 
     private LogIndex Covered => snapshots.Newest?.LastIncluded.Index ?? LogIndex.Zero;
 
-    /// <returns>Null when the log must be mended first (<see cref="Broken"/>).</returns>
+    /// <returns>Null if the log must first be repaired from peers (see <see cref="Broken"/>).</returns>
     /// <exception cref="DataDirectoryException">
     /// The log is damaged and this node is the only voter; nothing was changed.
     /// </exception>
@@ -53,12 +56,13 @@ internal sealed class LogRepair(
         if (wal is not null)
         {
             directory.RememberLog();
-            directory.ForgetDamage(); // What could not be read then can be read now, or its repair is done.
+            directory.ForgetDamage(); // Any earlier read error was transient or has been repaired.
             return wal;
         }
 
         var (start, intact) = Intact(salvaged);
-        var room = options.Memory.RepairBytes; // What is kept only saves sending it again, and waits in memory.
+        // Salvaged entries are held in memory, so limit them. The leader resends the rest.
+        var room = options.Memory.RepairBytes;
         _kept = salvaged with
         {
             IsStartKnown = true,
@@ -71,7 +75,7 @@ internal sealed class LogRepair(
             if (Mender(broken).Mended is { } mended)
             {
                 WriteMended(mended);
-                return Adopt(out log); // What is damaged was needed for nothing any more.
+                return Adopt(out log); // The corrupt range held nothing that is still needed.
             }
 
             RefuseWhenAlone(intact.Concat(broken.Runs[^1].Entries));
@@ -88,7 +92,7 @@ internal sealed class LogRepair(
         }, out log);
     }
 
-    /// <summary>Puts the log together again; pure.</summary>
+    /// <summary>Creates the state machine that repairs the log from peers.</summary>
     public LogMender Mender(BrokenLog broken) => new(
         new MendingOptions
         {
@@ -101,11 +105,11 @@ internal sealed class LogRepair(
         },
         broken, Covered);
 
-    /// <summary>Writes the mended log beside the damaged one.</summary>
+    /// <summary>Writes the repaired log next to the corrupt one.</summary>
     public void WriteMended(MendedLog mended) =>
         Wal.WriteMended(disk, directory.MendedWalPath, WalOptions, NodeRecovery.Group, mended);
 
-    /// <summary>The mended log takes the damaged one's place: this node forgot nothing.</summary>
+    /// <summary>Replaces the corrupt log with the repaired one. The node keeps its vote.</summary>
     public Wal Adopt(out RecoveredLog log)
     {
         directory.AdoptMendedLog();
@@ -117,8 +121,10 @@ internal sealed class LogRepair(
         return wal;
     }
 
-    /// <summary>Goes on with what is provably intact, without a vote.</summary>
-    /// <param name="giveUpVote">Durably, with these words for a person; marks the log as damaged before.</param>
+    /// <summary>Salvages the log: gives up the vote and keeps only provably intact entries.</summary>
+    /// <param name="giveUpVote">
+    /// Must mark the log as damaged and then durably give up the vote. It receives a human-readable reason.
+    /// </param>
     public Wal GiveUp(Action<string> giveUpVote, out RecoveredLog log)
     {
         Reason = $"{_problem} Lost: {_lost}.";
@@ -134,7 +140,7 @@ internal sealed class LogRepair(
         return wal;
     }
 
-    /// <returns>Null when the log lost something; <paramref name="problem"/> says what.</returns>
+    /// <returns>Null if the log has lost data, which <paramref name="problem"/> describes.</returns>
     private Wal? TryOpen(out RecoveredLog log, out string problem, out SalvagedLog salvaged)
     {
         log = new RecoveredLog(default, EntryId.Start, []);
@@ -169,7 +175,9 @@ internal sealed class LogRepair(
         return null;
     }
 
-    /// <summary>A log whose end is certain, and for whose middle peers can be asked.</summary>
+    /// <summary>
+    /// Returns the log's intact ranges if its end is verified, so that peers can supply the rest; otherwise null.
+    /// </summary>
     private BrokenLog? FindBroken()
     {
         var broken = directory.HasLostLog
@@ -178,7 +186,10 @@ internal sealed class LogRepair(
         return broken is { Runs: [.., { Entries.Count: > 0 }] } || broken?.LastIndex <= Covered ? broken : null;
     }
 
-    /// <summary>A whole log whose beginning no whole snapshot reaches is of no use.</summary>
+    /// <summary>
+    /// Describes the gap between the newest intact snapshot and the log's start, which makes the log unusable; null if
+    /// there is none.
+    /// </summary>
     private string? Gap(RecoveredLog log)
     {
         var covered = snapshots.Newest?.LastIncluded ?? EntryId.Start;
@@ -188,7 +199,9 @@ internal sealed class LogRepair(
                 + $"than {covered}{string.Concat(snapshots.Damaged.Select(damaged => $" ({damaged})"))}.";
     }
 
-    /// <summary>What may stay: a log that a whole snapshot, or nothing at all, precedes without a gap.</summary>
+    /// <summary>
+    /// Returns the salvaged entries that continue an intact snapshot, or the empty state, without a gap.
+    /// </summary>
     private (EntryId Start, IEnumerable<LogEntry> Entries) Intact(SalvagedLog salvaged)
     {
         var covered = snapshots.Newest?.LastIncluded ?? EntryId.Start;

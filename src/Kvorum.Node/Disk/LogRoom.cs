@@ -1,10 +1,10 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// How much the log can still take. Without room for another segment, new entries are refused while the segment in use
-/// still has a reserve for what cannot be refused: terms, votes, the entry that opens a term, checkpoints. Any thread.
+/// Tracks the disk space left for the log. If no new segment can be allocated, entries are refused early enough to
+/// leave a reserve for mandatory records: terms, votes, a leader's first entry and checkpoints. Thread-safe.
 /// </summary>
-/// <param name="reserveBytes">What is kept of the segments at hand.</param>
+/// <param name="reserveBytes">The bytes to keep free in the allocated segments.</param>
 internal sealed class LogRoom(long reserveBytes)
 {
     private readonly Lock _lock = new();
@@ -20,19 +20,22 @@ internal sealed class LogRoom(long reserveBytes)
     /// <summary>The last attempt to prepare a segment, or to write the log, found the disk full.</summary>
     public bool IsFull => _isFull || _isBlocked;
 
-    /// <summary>A write to the log waits for space. Only the writer can tell: a ready segment proves nothing.</summary>
+    /// <summary>
+    /// Whether a log write is waiting for space. Only the writer sets it, since a write can fail even in a preallocated
+    /// segment.
+    /// </summary>
     public bool IsBlocked
     {
         get => _isBlocked;
         set => _isBlocked = value;
     }
 
-    /// <summary>Entries are refused for lack of space, at least those as large as one that was.</summary>
+    /// <summary>Whether at least some entries are currently refused for lack of space.</summary>
     public bool IsRefusing => (_isFull && _hasRefused) || !Admits(0);
 
     public static LogRoom Of(NodeOptions options) => new(Math.Min(options.WalSegmentBytes / 4, ReserveBytesMax));
 
-    /// <summary>Whether entries of this size may be taken on.</summary>
+    /// <summary>Whether entries of this size may be appended.</summary>
     public bool Admits(long bytes)
     {
         if (!IsFull)
@@ -48,7 +51,7 @@ internal sealed class LogRoom(long reserveBytes)
         }
     }
 
-    /// <summary>Entries were taken on and wait to be written. Replica's thread.</summary>
+    /// <summary>Records entries that are queued for writing. Runs on the replica's thread.</summary>
     public void OnQueued(long bytes)
     {
         lock (_lock)
@@ -70,6 +73,6 @@ internal sealed class LogRoom(long reserveBytes)
 
     public void OnFull() => _isFull = true;
 
-    /// <summary>A segment is ready.</summary>
+    /// <summary>Records that a new segment was allocated, so the disk is no longer full.</summary>
     public void OnRoom() => (_isFull, _hasRefused) = (false, false);
 }

@@ -5,9 +5,9 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Takes the replica's writes in order, makes all that wait durable with one sync, lets the messages out that had to
-/// wait for it, and reports <see cref="Persisted"/>. A failed sync ends the node: nothing is retried, nothing
-/// acknowledged.
+/// Writes the replica's log in order, with one sync for all queued writes (group commit). It then sends the messages
+/// that waited for the sync, and reports <see cref="Persisted"/>. A failed sync stops the node, without a retry or an
+/// acknowledgement.
 /// </summary>
 internal sealed class LogWriter
 {
@@ -16,7 +16,7 @@ internal sealed class LogWriter
 
     private readonly Lock _lock = new();
     private readonly GroupId _group;
-    /// <summary>How long to wait before asking a full disk for room again.</summary>
+    /// <summary>The delay before retrying a write on a full disk.</summary>
     private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
 
     private readonly Wal _wal;
@@ -47,12 +47,14 @@ internal sealed class LogWriter
         _prepareSegment = prepareSegment;
     }
 
-    /// <summary>Null in a live node.</summary>
+    /// <summary>Observes syncs for the simulator; null in production.</summary>
     public ReplicaObserver? Observer { get; init; }
 
     public required ILogger Logger { get; init; }
 
-    /// <summary>Copies what a step wants written and sent afterwards. Replica thread.</summary>
+    /// <summary>
+    /// Queues a step's writes and the messages to send after their sync. Runs on the replica's thread.
+    /// </summary>
     public void Add(Effects effects)
     {
         lock (_lock)
@@ -89,7 +91,10 @@ internal sealed class LogWriter
         }
     }
 
-    /// <summary>The log up to <paramref name="kept"/> is covered by a durable snapshot. Replica thread.</summary>
+    /// <summary>
+    /// Queues a truncation of the log up to <paramref name="kept"/>, which a durable snapshot covers. Runs on the
+    /// replica's thread.
+    /// </summary>
     public void Cut(EntryId kept)
     {
         lock (_lock)
@@ -98,7 +103,10 @@ internal sealed class LogWriter
         }
     }
 
-    /// <summary>Writes, syncs once, sends, reports. A batch that was waiting for disk space goes first.</summary>
+    /// <summary>
+    /// Writes and syncs the queued batch, then sends its messages and reports it. A batch that was waiting for disk
+    /// space goes first.
+    /// </summary>
     public void Turn()
     {
         for (var isHeld = true; isHeld;)
@@ -133,8 +141,8 @@ internal sealed class LogWriter
     }
 
     /// <summary>
-    /// Does what is left to do. False: the disk is full. The stage can be repeated then, and the work is held:
-    /// nobody hears that it is durable, and what comes later waits behind it.
+    /// Runs the batch's remaining stages. Returns false if the disk is full. The failed stage is then retried later,
+    /// and newer writes wait behind it. Nothing is reported as durable before its sync succeeds.
     /// </summary>
     private bool TryFinish(Work work)
     {

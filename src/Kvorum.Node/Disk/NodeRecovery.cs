@@ -6,16 +6,17 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// What a node finds in its directory: the log, the newest whole snapshot, and the state machine filled from it.
+/// Recovers a node from its data directory, and owns the results: the log, the snapshots and the restored state
+/// machine.
 /// </summary>
 internal sealed class NodeRecovery : IDisposable
 {
-    /// <summary>The one group there is today.</summary>
+    /// <summary>The id of the only Raft group.</summary>
     public static readonly GroupId Group = new(1);
 
     /// <summary>
-    /// The term of the snapshot that a cluster begins with (<see cref="InitialDirectory"/>). Nobody is elected in it,
-    /// so no other snapshot has it.
+    /// The term of a cluster's initial snapshot (<see cref="InitialDirectory"/>). No leader is elected in this term, so
+    /// no other snapshot has it.
     /// </summary>
     public static readonly Term InitialTerm = Term.Zero;
 
@@ -41,7 +42,7 @@ internal sealed class NodeRecovery : IDisposable
 
     public DataDirectory Directory { get; }
 
-    /// <summary>Misuse while the log is mended.</summary>
+    /// <summary>The open log. Throws while the log is being repaired.</summary>
     public Wal Wal => _wal ?? throw new InvalidOperationException("The log is being repaired.");
 
     public SnapshotStore Snapshots { get; }
@@ -49,26 +50,28 @@ internal sealed class NodeRecovery : IDisposable
     public FileReceiver Receiver { get; }
 
     /// <summary>
-    /// As the newest whole snapshot left it, or as its engine kept it; also while the log is mended.
+    /// The state machine, restored from the newest intact snapshot or from its persistent engine. It is also available
+    /// during log repair.
     /// </summary>
     public KvMachine Machine { get; }
 
-    /// <summary>Misuse while the log is mended.</summary>
+    /// <summary>The state with which Raft starts. Throws while the log is being repaired.</summary>
     public RecoveredState State => _state ?? throw new InvalidOperationException("The log is being repaired.");
 
     /// <summary>
-    /// What is left of a log that must be mended before the replica can begin; null once it is whole.
+    /// The intact parts of a log that must be repaired before the replica can start; null once the log is open.
     /// </summary>
     public BrokenLog? Broken => _wal is null ? _repair.Broken : null;
 
-    /// <summary>What was found damaged, so that this node starts without a vote; null when all was whole.</summary>
+    /// <summary>The damage for which this node gave up its vote at startup; null if there was none.</summary>
     public string? Damage => _repair.Reason;
 
-    /// <summary>Why this node starts without a vote, from this start or an earlier one; null if it has it.</summary>
+    /// <summary>Why this node gave up its vote, at this startup or earlier; null if it did not.</summary>
     public string? NoVoteReason => Damage ?? EarlierLossOf(Directory);
 
     /// <summary>
-    /// Whom this node must have met before it votes: the initial voters while its log is empty, else nobody.
+    /// The nodes that this node must contact before it votes: the other initial voters if it is bootstrapping, and
+    /// otherwise none.
     /// </summary>
     public IReadOnlyList<ulong> Awaited { get; private set; } = [];
 
@@ -110,7 +113,8 @@ internal sealed class NodeRecovery : IDisposable
             engine = options.OpenEngine();
             if (engine.KeepsRecords)
             {
-                disk.SyncDirectory(directory.Path); // An engine syncs its files, but not the name of its directory.
+                // An engine syncs its files, but not its directory's entry in the parent.
+                disk.SyncDirectory(directory.Path);
             }
 
             var machine = new KvMachine(engine, new KvOptions());
@@ -135,26 +139,26 @@ internal sealed class NodeRecovery : IDisposable
         }
     }
 
-    /// <summary>Who is a member before the log says anything.</summary>
+    /// <summary>Returns the membership that applies before any membership entry.</summary>
     public static Membership InitialOf(NodeOptions options) => options.IsJoining
         ? Membership.Empty
         : Membership.Initial(options.Initial.Select(member => member.ToRecord()));
 
-    /// <summary>Begins to put the log together again; only while it is broken.</summary>
+    /// <summary>Starts a log repair. Valid only while <see cref="Broken"/> is not null.</summary>
     public LogMender Mend() =>
         _repair.Mender(Broken ?? throw new InvalidOperationException("The log is not broken."));
 
-    /// <summary>Writes the mended log beside the damaged one. May be tried again when the disk was full.</summary>
+    /// <summary>Writes the repaired log next to the corrupt one. It may be retried if the disk was full.</summary>
     public void WriteMended(MendedLog mended) => _repair.WriteMended(mended);
 
-    /// <summary>The mended log takes the damaged one's place. After a failure only the next start can go on.</summary>
+    /// <summary>Replaces the corrupt log with the repaired one. If this fails, the node must restart.</summary>
     public void Adopt()
     {
         _wal = _repair.Adopt(out var log);
         Recover(_repair.Identity, _wal, log);
     }
 
-    /// <summary>The log cannot be mended: goes on with what is left of it, without a vote.</summary>
+    /// <summary>Abandons the repair: gives up the vote and continues with the salvaged entries.</summary>
     public void GiveUp(Action<string> giveUpVote)
     {
         _wal = _repair.GiveUp(giveUpVote, out var log);
@@ -169,7 +173,7 @@ internal sealed class NodeRecovery : IDisposable
         }
         finally
         {
-            // Whatever the disk said, the next process must not find the directory in use.
+            // Release the directory's lock even if closing the log failed.
             Snapshots.DropFiles();
             Machine.Engine.Dispose();
             Directory.Dispose();
@@ -206,8 +210,8 @@ internal sealed class NodeRecovery : IDisposable
     }
 
     /// <summary>
-    /// What is committed is applied before the own disk has it, so a snapshot can be durable before the log that it is
-    /// of, and before the term of that log.
+    /// Raises the recovered term to the snapshot's. Committed entries may be applied before they are locally durable,
+    /// so a snapshot can reach the disk before its entries and their term.
     /// </summary>
     private static HardState InTermOf(SnapshotDescriptor? snapshot, HardState found) =>
         snapshot is null ? found : found.In(snapshot.LastIncluded.Term);

@@ -1,13 +1,13 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Bounds how many bytes of snapshots a node sends per second, over all peers: a token bucket kept as the moment from
-/// which on it is not in debt. One thread.
+/// Limits the rate at which a node sends snapshots to all peers together. It is a token bucket, stored as the time at
+/// which the next send is allowed. Not thread-safe.
 /// </summary>
 /// <param name="bytesPerSecond">At least 1.</param>
 internal sealed class SnapshotPace(TimeProvider time, long bytesPerSecond)
 {
-    /// <summary>What was not used is saved up for this part of a second.</summary>
+    /// <summary>Unused allowance accumulates for at most one second divided by this number.</summary>
     private const int BurstsPerSecond = 10;
 
     private readonly long _perSecond = time.TimestampFrequency;
@@ -16,7 +16,7 @@ internal sealed class SnapshotPace(TimeProvider time, long bytesPerSecond)
     /// <summary>Whether something may be sent now.</summary>
     public bool IsFree => _freeAt <= time.GetTimestamp();
 
-    /// <summary>Something was sent; the larger it was, the longer nothing is sent after it.</summary>
+    /// <summary>Charges sent bytes to the bucket, which delays the next send in proportion.</summary>
     public void Spend(int bytes)
     {
         Int128 earliest = time.GetTimestamp() - (_perSecond / BurstsPerSecond);

@@ -6,29 +6,34 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The slow file work beside the hot path: writing a Raft snapshot from a capture while writes go on, reading old
-/// entries and chunks for peers that lag, storing chunks of an incoming snapshot, preparing log segments. One job at a
-/// time, in order, except that old entries are also read while a large snapshot is written.
+/// Does slow file I/O off the hot path: writes Raft snapshots, reads old entries and snapshot chunks for lagging peers,
+/// stores incoming chunks, and preallocates log segments. Jobs run one at a time and in order, except that old entries
+/// are also read while a large snapshot is written.
 /// </summary>
 /// <remarks>
-/// The queue is bounded by what asks: the core has one fetch and a window of chunks per peer under way, the compactor
-/// one snapshot, the log one segment. Nothing damaged is handed on, and running out of room costs only the attempt.
+/// The producers bound the queue: Raft has one fetch and one window of chunks in flight per peer, the compactor one
+/// snapshot, and the log one segment. Corrupt data is never sent, and a full disk only fails the current attempt.
 /// </remarks>
 internal sealed class SnapshotWorker(
     GroupId group, NodeRecovery files, SnapshotPace pace, LogRoom room, NodeMetrics metrics, Action<Input> post,
     Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
 {
-    /// <summary>A read of old entries waits for at most this much of a snapshot, which can take minutes.</summary>
+    /// <summary>
+    /// After this many bytes of a snapshot, reads of old entries are interleaved with the write, which can take
+    /// minutes.
+    /// </summary>
     private const int FetchDelayBytesMax = 1024 * 1024;
 
-    /// <summary>After so much of a snapshot, the engine's reserve of disk space must still be free.</summary>
+    /// <summary>
+    /// The number of snapshot bytes written between checks that the engine's disk reserve is still free.
+    /// </summary>
     private const int RoomCheckBytes = 16 * 1024 * 1024;
 
-    /// <summary>How long to wait before asking a full disk for room again.</summary>
+    /// <summary>The delay before retrying a write on a full disk.</summary>
     private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Named as sender of a chunk that could not be stored: nobody is answered, the leader asks again.
+    /// The sender reported for a chunk that could not be stored. Raft then sends no reply, and the leader retries.
     /// </summary>
     private static NodeId Nobody => default;
 
@@ -43,16 +48,21 @@ internal sealed class SnapshotWorker(
     private long? _receiveFailedAt;
     private long _uncheckedBytes;
 
-    /// <summary>A body that did not fit is followed by a pause four times as long as the attempt.</summary>
+    /// <summary>
+    /// The earliest time to retry a full snapshot that did not fit on the disk. The delay is four times the failed
+    /// attempt's duration.
+    /// </summary>
     private long _bodyRetryAt = long.MinValue;
 
-    /// <summary>Taken, and not written yet.</summary>
+    /// <summary>The captured states that have not been written yet.</summary>
     private readonly List<KvCapture> _captures = [];
 
     /// <summary>A peer needs a snapshot with a body, so the next one gets it.</summary>
     private bool _isBodyWanted;
 
-    /// <summary>That peer, if it takes the engine's files. Set before <see cref="_isBodyWanted"/>.</summary>
+    /// <summary>
+    /// The peer that needs a snapshot, if it accepts engine files. It is set before <see cref="_isBodyWanted"/>.
+    /// </summary>
     private NodeId? _filesPeer;
 
     private bool _isBodyOnItsWay;
@@ -60,26 +70,36 @@ internal sealed class SnapshotWorker(
     /// <summary>A snapshot without a body that waits until the leader has offered the one with a body.</summary>
     private (EntryId LastIncluded, Membership Membership)? _postponed;
 
-    /// <summary>Whether chunks wait for the pace to allow them, or a transfer's file is due for removal.</summary>
+    /// <summary>Whether chunks are waiting for the rate limit, or a transfer's file is due for removal.</summary>
     public bool HasDeferred => _hasDeferred || _hold.HasExpired;
 
-    /// <summary>Beside an engine on disk, a snapshot above this size is replaced once no transfer needs it.</summary>
+    /// <summary>
+    /// With an on-disk engine, a snapshot above this size is replaced by one without a body once no transfer needs it.
+    /// </summary>
     public long KeptBodyBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Null if every peer gets rows.</summary>
+    /// <summary>Sends engine files to the peers that accept them; null if every peer gets rows.</summary>
     public FileSender? Sender { get; init; }
 
-    /// <summary>The newest snapshot is a large copy of the engine's data, or holds files, which not all take.</summary>
+    /// <summary>
+    /// Whether the newest snapshot is a large duplicate of a persistent engine's data, or holds engine files, which
+    /// some peers cannot use.
+    /// </summary>
     private bool HasRedundantBody => files.Machine.Engine.KeepsRecords && files.Snapshots.Newest is { } newest
         && (newest.Length > (ulong)KeptBodyBytesMax || files.Snapshots.HoldsFiles(newest));
 
-    /// <summary>Asks for a snapshot of the state as it is, in place of one that turned out damaged.</summary>
+    /// <summary>Requests a new snapshot of the current state, for example to replace a corrupt one.</summary>
     public Action RequestSnapshot { get; set; } = static () => { };
 
-    /// <summary>Called when the engine may drop what a snapshot was written from.</summary>
+    /// <summary>
+    /// Called when a snapshot's captured state is released, so that the engine may reclaim its memory.
+    /// </summary>
     public Action CaptureReleased { get; set; } = static () => { };
 
-    /// <summary>Whether an installed snapshot wastes room, or was not stored and so cannot be offered.</summary>
+    /// <summary>
+    /// Whether an installed snapshot should be replaced, because it wastes disk space or was not stored and so cannot
+    /// be sent.
+    /// </summary>
     public bool NeedsSuccessor(SnapshotDescriptor installed) =>
         HasRedundantBody || files.Receiver.IsVerified(installed);
 
@@ -97,17 +117,20 @@ internal sealed class SnapshotWorker(
     {
         if (_deferred.Contains(read))
         {
-            return; // Asked again because it took long; it keeps its place.
+            return; // This is a repeated request. The original keeps its position in the queue.
         }
 
-        // Chunks are asked for in order: whoever goes back, or to another snapshot, asks for what follows again.
+        // After a rewind or a change of snapshot, drop the peer's obsolete reads. Raft requests the chunks again in
+        // order.
         _deferred.RemoveAll(other =>
             other.Peer == read.Peer && (other.Snapshot != read.Snapshot || other.Offset >= read.Offset));
         _deferred.Add(read);
         _hasDeferred = true;
     });
 
-    /// <summary>A state is being written, so the engine keeps all of it, whatever was deleted since.</summary>
+    /// <summary>
+    /// Whether a captured state is being written, which makes the engine retain rows that were deleted since.
+    /// </summary>
     public bool HoldsState
     {
         get
@@ -121,10 +144,13 @@ internal sealed class SnapshotWorker(
 
     public void Write(WriteChunk write) => Add(() => Store(write));
 
-    /// <summary>A peer needs the snapshot that ends at this entry no longer.</summary>
+    /// <summary>Records that the transfer of this snapshot to one peer has ended.</summary>
     public void OnSent(EntryId lastIncluded) => Add(() => _hold.OnSent(lastIncluded));
 
-    /// <summary>Before the first turn: a transfer that this node's restart interrupted may still resume.</summary>
+    /// <summary>
+    /// Briefly retains the newest snapshot, in case a transfer that the restart interrupted resumes. Call it before the
+    /// first turn.
+    /// </summary>
     public void Start()
     {
         if (HasRedundantBody && files.Snapshots.Newest is { } newest)
@@ -135,7 +161,7 @@ internal sealed class SnapshotWorker(
 
         if (files.Machine.Engine.KeepsRecords)
         {
-            DeleteOld(); // An older file that was kept for a transfer.
+            DeleteOld(); // Delete any older file that was retained for a transfer.
         }
     }
 
@@ -159,7 +185,7 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Has the published state written as a durable snapshot, and reports it. Applier's thread.
+    /// Queues a job that writes the published state as a durable snapshot and reports it. Runs on the applier's thread.
     /// </summary>
     public void Take(EntryId lastIncluded, Membership membership)
     {
@@ -191,7 +217,7 @@ internal sealed class SnapshotWorker(
         });
     }
 
-    /// <summary>There are no more turns: lets go of states that nobody will write.</summary>
+    /// <summary>Releases the captured states that were not written. Call it after the worker has stopped.</summary>
     public void Close() => _captures.ForEach(capture => capture.Dispose());
 
     public void Turn()
@@ -262,7 +288,7 @@ internal sealed class SnapshotWorker(
         }
         catch (WalCorruptException e)
         {
-            // Never served, and remembered: what is damaged could look like a torn tail at the next start.
+            // Record the corruption, because the next startup could mistake it for a torn write.
             files.Directory.RememberDamage();
             throw new IOException($"{e.Message} The next start repairs the log.", e);
         }
@@ -281,7 +307,7 @@ internal sealed class SnapshotWorker(
         }
         catch (SnapshotCorruptException e)
         {
-            // An empty chunk makes the leader offer its newest snapshot, which is soon another one.
+            // An empty chunk makes the leader switch to its newest snapshot, once the replacement is written.
             Log.SnapshotDamaged(logger, e.Message);
             files.Snapshots.SetAside(read.Snapshot);
             RequestSnapshot();
@@ -303,17 +329,20 @@ internal sealed class SnapshotWorker(
         : read.Offset == 0 && files.Machine.Engine.KeepsRecords
             && EngineSnapshots.IsWithoutBody(files.Snapshots, read.Snapshot);
 
-    /// <summary>The leader hears of a transfer without bytes, and soon has another snapshot to offer.</summary>
+    /// <summary>
+    /// Requests a snapshot that the peer can use. Returns an empty chunk, which makes Raft switch to a newer snapshot
+    /// once there is one.
+    /// </summary>
     private byte[] WantBody(ReadChunk read)
     {
         if (read.Snapshot != files.Snapshots.Newest)
         {
-            return []; // Asked for again while the one with a body was written.
+            return []; // The request is for a snapshot that has already been replaced.
         }
 
         if (compactor.HasFailed || time.GetTimestamp() < _bodyRetryAt)
         {
-            return []; // The retry has no body, so that the log is cut even if a body never fits.
+            return []; // Let the retry omit the body, so that the log is truncated even if a body never fits.
         }
 
         if (!_isBodyOnItsWay)
@@ -342,7 +371,7 @@ internal sealed class SnapshotWorker(
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The segment in use still has room; before it ends, writes are refused.
+            // The current segment may still have space. Writes are refused before it fills up.
             if (!room.IsFull)
             {
                 Log.NoSegment(logger, e.Message);
@@ -368,7 +397,7 @@ internal sealed class SnapshotWorker(
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The previous snapshot and the whole log are still there: nothing is lost but room.
+            // No data is lost: the previous snapshot and the entire log still exist.
             Log.SnapshotFailed(logger, e.Message);
             compactor.OnFailed(e);
             return;
@@ -386,7 +415,8 @@ internal sealed class SnapshotWorker(
         _isBodyOnItsWay = false;
         _postponed = null;
 
-        // The memory engine writes snapshots regularly, and sends few: compression would mostly cost it time.
+        // Compress only for a peer. The memory engine writes many snapshots and sends few, so it would mostly waste
+        // time.
         var isForPeer = files.Machine.Engine.KeepsRecords;
         using var writer = files.Snapshots.Create(
             lastIncluded, membership, isCompressed: isForPeer && capture.ClusterVersion >= ClusterVersion.Unattended);
@@ -419,11 +449,14 @@ internal sealed class SnapshotWorker(
         }
         else
         {
-            TakeWithoutBody(lastIncluded, membership); // The peer asks again.
+            TakeWithoutBody(lastIncluded, membership); // The transfer will request a body again.
         }
     }
 
-    /// <summary>A leader offers only its newest snapshot, so one that a peer waits for must stay the newest.</summary>
+    /// <summary>
+    /// Takes a snapshot without a body. It is postponed until a waiting peer starts reading the full one, because a
+    /// leader offers only its newest snapshot.
+    /// </summary>
     private void TakeWithoutBody(EntryId lastIncluded, Membership membership)
     {
         if (_hold.IsUnread)
@@ -433,7 +466,8 @@ internal sealed class SnapshotWorker(
         else if (files.Snapshots.Newest is { } newest && (newest.LastIncluded.Index > lastIncluded.Index
             || (newest.LastIncluded == lastIncluded && newest == _hold.Snapshot)))
         {
-            compactor.OnTaken(newest); // It covers as much, and would lose its file to one of the same name.
+            // The existing snapshot covers at least as much, and a new one could overwrite its file.
+            compactor.OnTaken(newest);
         }
         else
         {
@@ -450,10 +484,11 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>Whoever keeps its rows over a restart has nothing to write but what it has not written yet.</summary>
+    /// <summary>Flushes the persistent engine and publishes a snapshot without a body.</summary>
     private SnapshotDescriptor WriteWithoutBody(EntryId lastIncluded, Membership membership)
     {
-        files.Machine.Engine.DemandRoomToFlush(); // A flush that finds the disk full is fatal, but this is retried.
+        // Check first: a full disk is fatal during a flush, whereas this check can be retried.
+        files.Machine.Engine.DemandRoomToFlush();
         var durable = files.Machine.Engine.Flush();
         Invariant.Holds(durable >= lastIncluded.Index, "What was published before a flush is durable after it.");
         return EngineSnapshots.Publish(files.Snapshots, lastIncluded, membership);
@@ -484,7 +519,7 @@ internal sealed class SnapshotWorker(
             files.Snapshots.DropReceived();
             if (isFiles)
             {
-                post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message)); // Rows take less room.
+                post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message)); // Rows need less space.
                 return;
             }
 
@@ -526,7 +561,10 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>A full disk costs a snapshot only the attempt, but stops an engine that is writing.</summary>
+    /// <summary>
+    /// Periodically checks the engine's disk reserve, and throws if it is gone. A snapshot can be retried, but a full
+    /// disk would stop the engine.
+    /// </summary>
     private void KeepEngineReserve(int bytes)
     {
         _uncheckedBytes += bytes;
@@ -537,7 +575,7 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>A file that a peer is being sent stays, so that its transfer can end: one at most.</summary>
+    /// <summary>Deletes old snapshots, except the one that is retained for a transfer.</summary>
     private void DeleteOld() => files.Snapshots.DeleteOld(_hold.Snapshot);
 
     private bool IsTooSoon(long? failedAt) => failedAt is { } at && time.GetElapsedTime(at) < RoomRetry;

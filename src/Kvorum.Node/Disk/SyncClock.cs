@@ -1,11 +1,14 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// How long the log's syncs take: the one under way, and the median of the last ones. One thread writes, any reads.
+/// Tracks the latency of log syncs: the one in progress and the median of recent ones. One thread writes, and any may
+/// read.
 /// </summary>
 internal sealed class SyncClock(TimeProvider time)
 {
-    /// <summary>The median is of this many syncs; fewer than half say nothing.</summary>
+    /// <summary>
+    /// The number of syncs in the median, which is zero until more than half of them have been measured.
+    /// </summary>
     public const int SamplesMax = 9;
 
     private readonly Lock _lock = new();
@@ -26,8 +29,8 @@ internal sealed class SyncClock(TimeProvider time)
     }
 
     /// <summary>
-    /// What a sync takes now, in microseconds: the median, unless the last one was faster or the one under way is
-    /// slower already.
+    /// The current sync latency in microseconds: the lower of the median and the last sample, but at least the age of
+    /// the sync in progress.
     /// </summary>
     public long Microseconds
     {
@@ -49,7 +52,7 @@ internal sealed class SyncClock(TimeProvider time)
         }
     }
 
-    /// <summary>How long it took.</summary>
+    /// <summary>Ends the current sync and returns its duration.</summary>
     public TimeSpan End()
     {
         lock (_lock)

@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class TransferHold(TimeProvider time)
 {
-    /// <summary>An interrupted transfer keeps its file one second for each so many bytes.</summary>
+    /// <summary>After a transfer is interrupted, its snapshot is retained for one second per this many bytes.</summary>
     private const ulong BytesPerSecondKept = 4 << 20;
 
     private const ulong SecondsMin = 30;
@@ -19,13 +19,13 @@ internal sealed class TransferHold(TimeProvider time)
 
     public SnapshotDescriptor? Snapshot { get; private set; }
 
-    /// <summary>No peer has read it yet.</summary>
+    /// <summary>Whether no peer has started to read the retained snapshot.</summary>
     public bool IsUnread { get; private set; }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Whether the retention period has ended. Thread-safe.</summary>
     public bool HasExpired => Volatile.Read(ref _endsAt) is not long.MaxValue and var end && time.GetTimestamp() >= end;
 
-    /// <summary>A peer is expected to ask for it soon.</summary>
+    /// <summary>Retains a new snapshot that a peer is expected to request soon.</summary>
     public void Expect(SnapshotDescriptor snapshot)
     {
         (Snapshot, IsUnread, _usedAt) = (snapshot, true, time.GetTimestamp());
@@ -38,7 +38,10 @@ internal sealed class TransferHold(TimeProvider time)
         KeepFor(Math.Clamp(snapshot.Length / BytesPerSecondKept, SecondsMin, SecondsMax));
     }
 
-    /// <summary>One peer has installed a snapshot; another may still be reading it.</summary>
+    /// <summary>
+    /// Shortens the retention to the minimum after one peer's transfer ends. Another peer may still be reading the
+    /// snapshot.
+    /// </summary>
     public void OnSent(EntryId lastIncluded)
     {
         if (Snapshot?.LastIncluded == lastIncluded)

@@ -9,10 +9,12 @@ internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
     where TUser : notnull
     where TWaiter : class
 {
-    /// <summary>No line is empty. The one that was served last is at the end, so equal holders take turns.</summary>
+    /// <summary>
+    /// One non-empty queue per user. The one served last moves to the end, so users with equal holdings take turns.
+    /// </summary>
     private readonly List<Line> _lines = [];
 
-    /// <summary>Any thread may read it.</summary>
+    /// <summary>The total number of waiters. Any thread may read it.</summary>
     public int Count { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     public LinkedListNode<TWaiter>? Next => _lines.MinBy(line => heldBy(line.User))?.Waiters.First;
@@ -32,7 +34,7 @@ internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
         Count++;
     }
 
-    /// <returns>False if it has left the queue before.</returns>
+    /// <returns>False if the waiter was already removed.</returns>
     public bool Remove(LinkedListNode<TWaiter> waiter)
     {
         if (_lines.Find(line => line.Waiters == waiter.List) is not { } line)

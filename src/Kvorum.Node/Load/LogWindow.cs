@@ -4,25 +4,30 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Bounds the cost of this node's writes that are proposed but not applied. Nothing overtakes an entry, so this is the
-/// longest that one user's writes can delay another's. Further writes wait here, in a fair queue. Thread-safe.
+/// Bounds the cost of this node's writes that are proposed but not applied. Entries are applied in order, so this
+/// bounds how long one user's writes can delay another's. Further writes wait in a fair queue. Thread-safe.
 /// </summary>
-/// <remarks>It counts ticks and wakes its callers through the executor, so the simulator runs it.</remarks>
+/// <remarks>It uses ticks and resumes callers through the executor, so that the simulator can run it.</remarks>
 internal sealed class LogWindow
 {
-    /// <summary>A write's work is estimated up to this many units, about as many keys.</summary>
+    /// <summary>The limit up to which a write's work is estimated. One unit is about one key.</summary>
     public const int UnitsMeasured = 4_096;
 
-    /// <summary>Measured work that fills the window; it takes about 0.1 s to apply.</summary>
+    /// <summary>The units of work that fill the window, which take about 0.1 s to apply.</summary>
     private const int UnitsMax = 1_000_000;
 
-    /// <summary>Beyond that, a write is charged by its operations: so many fill the window.</summary>
+    /// <summary>
+    /// A write above <see cref="UnitsMeasured"/> is charged per operation, and this many operations fill the window.
+    /// </summary>
     private const int OperationsMax = 32;
 
-    /// <summary>It is charged for at least so many, so that at most four such writes are in flight.</summary>
+    /// <summary>
+    /// The minimum charge, in operations, for a write above <see cref="UnitsMeasured"/>, so that at most four are in
+    /// flight.
+    /// </summary>
     private const int OperationsMin = OperationsMax / 4;
 
-    /// <summary>Small writes in flight that are not counted, which spares them the lock.</summary>
+    /// <summary>While at most this many writes are in flight, small ones bypass the window and its lock.</summary>
     private const int FreeWritesMax = 8_192;
 
     private readonly Lock _lock = new();
@@ -32,7 +37,7 @@ internal sealed class LogWindow
     private readonly long _bytesMax;
     private readonly int _waitersMax;
 
-    /// <summary>What writes hold whose callers have given up, and the last log index at that time.</summary>
+    /// <summary>The reservations of writes whose callers gave up, each with the last log index at that time.</summary>
     private readonly List<(Action Release, ulong Index)> _abandoned = [];
 
     private long _bytes;
@@ -47,11 +52,13 @@ internal sealed class LogWindow
         _queue = new FairQueue<string, Place>(user => _held.GetValueOrDefault(user));
     }
 
-    /// <summary>Empty without authentication, and for the code in this process.</summary>
+    /// <summary>
+    /// Returns the command's user name, which is empty without authentication and for in-process callers.
+    /// </summary>
     public static string UserOf(Command command) => command.Identity?.User ?? "";
 
-    /// <summary>What a write takes of the window, in bytes.</summary>
-    /// <param name="units">Its work, as far as it was measured.</param>
+    /// <summary>Returns a write's share of the window, in bytes.</summary>
+    /// <param name="units">The write's estimated work.</param>
     /// <param name="pendingWrites">This node's writes in flight.</param>
     public long CostOf(Command command, long units, long pendingWrites)
     {
@@ -64,7 +71,10 @@ internal sealed class LogWindow
             : 0;
     }
 
-    /// <summary>If the place must wait, its task says when to go on. <see cref="Leave"/> must follow.</summary>
+    /// <summary>
+    /// Requests a reservation in the window. If it must wait, its task completes when it is granted. The caller must
+    /// call <see cref="Leave"/> afterwards.
+    /// </summary>
     /// <exception cref="KvorumException">Too many writes of this user wait, or the node has stopped.</exception>
     public Place Enter(string user, long bytes, long deadlineTick)
     {
@@ -90,7 +100,7 @@ internal sealed class LogWindow
         return place;
     }
 
-    /// <param name="lastIndex">If the write may still be applied: the end of the log. Else 0.</param>
+    /// <param name="lastIndex">The last log index if the write may still be applied; otherwise 0.</param>
     public void Leave(Place place, ulong lastIndex = 0)
     {
         lock (_lock)
@@ -110,7 +120,10 @@ internal sealed class LogWindow
         }
     }
 
-    /// <summary>For a write that may still be applied: otherwise short deadlines would get around the limits.</summary>
+    /// <summary>
+    /// Delays the release of an abandoned write's reservation until the index is applied. Otherwise clients could
+    /// bypass the limits with short deadlines.
+    /// </summary>
     public void ReleaseOnceApplied(ulong lastIndex, Action release)
     {
         lock (_lock)
@@ -119,7 +132,9 @@ internal sealed class LogWindow
         }
     }
 
-    /// <summary>Replica's thread.</summary>
+    /// <summary>
+    /// Releases abandoned reservations and times out waiters, once per tick. Runs on the replica's thread.
+    /// </summary>
     public void OnTurn(long tick, NodeStatus status)
     {
         if (tick == _tick)
@@ -158,7 +173,7 @@ internal sealed class LogWindow
         }
     }
 
-    /// <summary>Comparisons and operations, also nested ones and those of both branches.</summary>
+    /// <summary>Counts a transaction's comparisons and operations, including nested ones and both branches.</summary>
     public static int OperationsOf(Txn? txn) => txn is null
         ? 0
         : txn.Compares.Count + txn.Then.Concat(txn.Else).Sum(static operation => 1 + OperationsOf(operation.Txn));
@@ -215,7 +230,7 @@ internal sealed class LogWindow
         public void Execute()
         {
             _ = Error is null ? TrySetResult() : TrySetException(Error);
-            _ = Task.Exception; // The caller may have cancelled.
+            _ = Task.Exception; // Observe the exception, since the caller may have cancelled.
         }
     }
 }

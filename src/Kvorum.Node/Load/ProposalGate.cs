@@ -8,26 +8,35 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, NodeOptions options)
 {
-    /// <summary>Smaller amounts are not reserved: the limits of the queues bound their sum.</summary>
+    /// <summary>
+    /// The smallest cost for which memory is reserved. The queue limits already bound the sum of smaller ones.
+    /// </summary>
     private const int ReservedBytesMin = 512;
 
-    /// <summary>More than the rows of an ordinary transaction take beyond their keys and values.</summary>
+    /// <summary>
+    /// An upper bound on the overhead of an ordinary transaction's rows, beyond their keys and values.
+    /// </summary>
     private const int OverheadBytesMax = 16 * 1024;
 
-    /// <summary>Other nodes propose too, so each takes only a part of the room that it sees.</summary>
+    /// <summary>
+    /// Limits growth in flight to a fraction of the free quota, because other nodes propose concurrently.
+    /// </summary>
     private const int RoomDivisor = 4;
 
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
 
-    /// <summary>By <see cref="AccountOf"/>.</summary>
+    /// <summary>The growth in flight per account (see <see cref="AccountOf"/>).</summary>
     private readonly SortedDictionary<string, long> _growthBytes = new(StringComparer.Ordinal);
 
     private long _responseBytes;
     private long _tombstoneBytes;
     private long _wantedBytes = long.MaxValue;
 
-    /// <summary>A delete adds a tombstone for each key, which can double a state that is in memory.</summary>
+    /// <summary>
+    /// Whether deletes must be checked for memory. A delete adds a tombstone per key, which can double an in-memory
+    /// state.
+    /// </summary>
     private bool CountsTombstones => !machine.Engine.KeepsRecords && Quota < _memory.DeletingStateBytes
         && HeldBytes > _memory.DeletingStateBytes / 2;
 
@@ -37,12 +46,17 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
-    /// <summary>An engine in memory holds too much waste, until readers or maintenance free it.</summary>
+    /// <summary>
+    /// Whether an in-memory engine holds too much unused memory, which readers or maintenance must release first.
+    /// </summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
         && held > _memory.At(machine.ClusterVersion).StateBytes
         && held > SharedMemory.WithWaste(engine.DataBytes);
 
-    /// <summary>The newest revision's tombstones outlast any compaction, so only a write lets trimming go on.</summary>
+    /// <summary>
+    /// Whether only uncompactable history exceeds the quota. The newest revision's tombstones survive compaction, so a
+    /// write must be admitted for trimming to continue.
+    /// </summary>
     private bool IsTrimmingStuck => options.TrimsHistory(machine)
         && machine.Engine.CompactedRevision == machine.Engine.Revision
         && machine.BytesUsed - machine.Engine.HistoryBytes <= Quota;
@@ -51,13 +65,14 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
 
     /// <summary>
-    /// Each user's growth in flight is bounded separately, so that a flood leaves room to others; the window bounds the
-    /// sum. It does not see stored values that a command writes again, so such commands share one account.
+    /// Returns the account that a command's growth is charged to. Each user has one, so that a flood cannot starve the
+    /// others, and <see cref="LogWindow"/> bounds their sum. That window does not count stored values that a command
+    /// rewrites, so all such commands share one account.
     /// </summary>
     public static string AccountOf(Command command, in CommandCost cost) =>
         cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax ? "\n" : LogWindow.UserOf(command);
 
-    /// <summary>How long a command would occupy the apply thread, as far as the window needs to know.</summary>
+    /// <summary>Estimates the work of applying a command, for <see cref="LogWindow"/>.</summary>
     public long WorkOf(Command command)
     {
         var isMeasured = WorkEstimate.IsNeeded(command) && !readable.IsLoading && !IsDenied(command);
@@ -75,7 +90,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
         if (IsDenied(command))
         {
-            return default; // Applying refuses or replays it. A refusal by size would reveal what its compares find.
+            // The applier will deny or replay it. A refusal by size would leak the results of its comparisons.
+            return default;
         }
 
         readable.ThrowIfLoading();
@@ -83,7 +99,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         return CommandCost.Of(command, view, countsTombstones);
     }
 
-    /// <summary>The first rule that matches decides.</summary>
+    /// <summary>Decides whether to admit, delay or refuse a command. The first matching rule wins.</summary>
     public GateDecision Decide(Command command, in CommandCost cost, CommandPreview? preview) => preview switch
     {
         null when IsRefusalLikely(command, cost) || NeedsReserveForKeys(command, cost) => new(GateAction.Preview),
@@ -99,7 +115,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         _ => DecideOnGrowth(command, cost),
     };
 
-    /// <summary>Applier's thread.</summary>
+    /// <summary>
+    /// Checks a command against the applied sessions, permissions, quotas and leases. Runs on the applier's thread.
+    /// </summary>
     public CommandPreview Preview(Command command, in CommandCost cost)
     {
         var user = SenderOf(command);
@@ -127,7 +145,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         }
     }
 
-    /// <summary>The most data beside which the writes fit that have waited for a trim since the last call.</summary>
+    /// <summary>Returns and resets the size to which the data must be trimmed for the waiting writes to fit.</summary>
     public long TakeWantedBytes()
     {
         lock (_lock)
@@ -146,14 +164,16 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         var isFull = room < 0 && !IsTrimmingStuck;
         room = Math.Max(room, 0);
 
-        // The last command may pass the quota, which raises the alarm, but not by rewriting many stored values.
+        // One command may exceed the quota and raise the alarm, but not by the large amount that rewriting stored
+        // values can add.
         var growth = cost.GrowthBytes - (2L * options.Limits.CommandBytes);
         return isFull switch
         {
             // Soon either history is dropped or SpaceAlarm raises the alarm.
             true when !machine.Alarms.Any(alarm => alarm.Kind is AlarmKind.SpaceExceeded) => new(GateAction.Wait),
 
-            // Applying refuses a session's first command too, and opens the session for the delete that may follow.
+            // Let a session's first command through: the applier refuses it but opens the session, which a later delete
+            // needs.
             true when command.Session is not { Sequence: 1 } => Refuse(CommandStatus.SpaceExceeded),
             _ when isLimited && AwaitsMemory => new(GateAction.Wait),
             _ when growth > room => TrimOrRefuse(Quota - growth, CommandStatus.SpaceExceeded),
@@ -164,7 +184,10 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private GateDecision Refuse(CommandStatus status) => new(GateAction.Refuse, new(status, machine.Engine.Revision));
 
-    /// <summary>Such a command stays out of the log if the applier confirms the refusal, and it is no retry.</summary>
+    /// <summary>
+    /// Whether a quota or permission will probably refuse the command. If a preview confirms that, and it is not a
+    /// retry, it is never proposed.
+    /// </summary>
     private bool IsRefusalLikely(Command command, in CommandCost cost) => IsNearQuota(command)
         || (command.Session is not null && IsReserved(cost) && machine.ClusterVersion >= ClusterVersion.Quotas
             && IsDenied(command) && SenderOf(command) is not null);
@@ -177,7 +200,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private bool IsDenied(Command command) => command.Identity is { IsTrusted: false } caller
         && machine.Auth is { IsEnabled: true } auth && auth.FindUser(caller.User)?.Permits(command) != true;
 
-    /// <summary>Null unless authentication is on and the command names a user with current credentials.</summary>
+    /// <summary>
+    /// Returns the command's user; null unless authentication is on and the user's credentials are current.
+    /// </summary>
     private AuthUser? SenderOf(Command command) =>
         command.Identity is { IsTrusted: false } sender && machine.Auth is { IsEnabled: true } auth
         && auth.FindUser(sender.User) is { } user && user.CredentialRevision <= sender.Revision
@@ -197,15 +222,19 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private bool NeedsReserveForKeys(Command command, in CommandCost cost) =>
         cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > _memory.LeaseBytes;
 
-    /// <summary>The keys of a lease are charged to its owner, so only the owner may take them from a reserve.</summary>
+    /// <summary>
+    /// Whether the command attaches keys to another user's lease. They are charged to the lease's owner, so only the
+    /// owner may use the reserve for them.
+    /// </summary>
     private bool UsesOthersLease(Command? part, string user) => part is Txn txn
         ? txn.Then.Concat(txn.Else).Any(step => UsesOthersLease(step.Put ?? (Command?)step.Txn, user))
         : part is Put put && machine.FindLease(put.Lease, withKeys: false) is { } lease && lease.Owner != user;
 
     /// <summary>Whether the sender may use the reserve above a limit of memory.</summary>
     /// <remarks>
-    /// Leases and sessions each have a lower limit too. One user's other requests can pass that, so there is only one
-    /// reserve, above the higher limit. Requests in flight can overshoot it, so root is admitted while it holds little.
+    /// Leases and sessions each also have a lower limit. A user's other requests can exceed that one, so the only
+    /// reserve lies above the higher limit. Requests in flight can exhaust the reserve, so root is always admitted
+    /// while it uses little.
     /// </remarks>
     private bool HasReserve(Command command, long used, long limit, Func<Holder, long> held)
     {
@@ -216,7 +245,10 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             && ((isRoot && own < limit / 16) || FairShare.Admits(Math.Max(used, limit + 1), limit, own, isRoot));
     }
 
-    /// <summary>Asks the <see cref="HistoryTrimmer"/> to leave so much data, if only history is in the way.</summary>
+    /// <summary>
+    /// Waits for the <see cref="HistoryTrimmer"/> to shrink the data to <paramref name="dataBytes"/>, or refuses if
+    /// dropping history cannot achieve that.
+    /// </summary>
     private GateDecision TrimOrRefuse(long dataBytes, CommandStatus refusal)
     {
         var engine = machine.Engine;
@@ -235,7 +267,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private bool TryReserve(string account, in CommandCost cost, long room)
     {
-        // A follower that lags sees room that is gone, so what it has in flight is bounded in any case.
+        // A lagging follower overestimates the free quota, so a fixed limit applies too.
         var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
@@ -248,7 +280,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
             if (cost.GrowthBytes + cost.TombstoneBytes > KvLimits.CommandBytesMax)
             {
-                _wantedBytes = long.MaxValue; // It may have been this command's. Others that wait ask again.
+                // The trim request may have been for this command. Other waiting commands repeat theirs.
+                _wantedBytes = long.MaxValue;
             }
 
             if (cost.GrowthBytes > 0)

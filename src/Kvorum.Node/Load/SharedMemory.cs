@@ -4,35 +4,39 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Divides <see cref="MemoryShares.SharedBytes"/>. Stored data comes first, then clients, and then the history that no
-/// retention asks for. Replica's thread, unless stated otherwise.
+/// Divides <see cref="MemoryShares.SharedBytes"/> by priority: stored data first, then clients, then history that no
+/// retention setting protects. Used on the replica's thread, unless stated otherwise.
 /// </summary>
 internal sealed class SharedMemory(NodeOptions options, KvMachine machine)
 {
-    /// <summary>Dropping less history than this saves too little disk or memory.</summary>
+    /// <summary>
+    /// The amount of history that is not worth dropping, since it would save too little disk or memory.
+    /// </summary>
     public const long HistoryBytesMin = 4 << 20;
 
-    /// <summary>What an engine of any size may hold in chunks that are open or spare.</summary>
+    /// <summary>The allowance for an engine's partly filled and spare chunks, regardless of its size.</summary>
     private const int WasteBytesMin = 4 << 20;
 
-    /// <summary>What deleting a key of ordinary length adds to the state.</summary>
+    /// <summary>The bytes that deleting a key of typical length adds to the state.</summary>
     private const int TombstoneBytes = 128;
 
     private readonly MemoryShares _shares = options.Memory;
 
-    /// <summary>What clients hold or are about to take; 0 if they take nothing from here. Any thread.</summary>
+    /// <summary>
+    /// The bytes that clients use or are about to use; 0 if they use none of the shared memory. Thread-safe.
+    /// </summary>
     public long ClaimedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
-    /// <summary>The size of the data that history is not trimmed below.</summary>
+    /// <summary>The data size below which history is not trimmed.</summary>
     public long KeptBytes => machine.BytesUsed - machine.Engine.HistoryBytes
         + Math.Min(HistoryBytesMin, _shares.BytesMax / 16);
 
-    /// <summary>The most that a packed engine holds for so much data.</summary>
+    /// <summary>Returns the most memory that a defragmented engine needs for this much data.</summary>
     public static long WithWaste(long dataBytes) => (dataBytes / 8 * 9) + WasteBytesMin;
 
     public static long WithoutWaste(long engineBytes) => (engineBytes - WasteBytesMin) / 9 * 8;
 
-    /// <summary>What clients can hold now, and what they can hold once history has given way.</summary>
+    /// <summary>Returns the memory available to clients now, and after history is trimmed.</summary>
     public (long Free, long Spare) ForClients(RaftNode raft)
     {
         var (engine, bytes) = (machine.Engine, BytesOf(raft));
@@ -42,7 +46,7 @@ internal sealed class SharedMemory(NodeOptions options, KvMachine machine)
             return (left, left);
         }
 
-        // The trimmer works within a margin above the kept bytes, which is less than an eighth.
+        // Add an eighth, which covers the margin that the trimmer leaves above the kept bytes.
         var dataBytes = raft.Leader is not null && options.TrimsHistory(machine) && !machine.IsCorrupt
             ? (KeptBytes / 8 * 9) - machine.LeaseBytes
             : engine.DataBytes;
@@ -50,7 +54,7 @@ internal sealed class SharedMemory(NodeOptions options, KvMachine machine)
         return (bytes - WithTombstones(engine.BytesUsed), bytes - WithTombstones(packedBytes));
     }
 
-    /// <summary>What an engine in memory can hold beside the clients.</summary>
+    /// <summary>Returns the memory available to an in-memory engine after the clients' share.</summary>
     public long ForEngine(RaftNode raft)
     {
         if (ClaimedBytes is not (> 0 and var claimed) || machine.Engine.KeepsRecords)
@@ -65,7 +69,10 @@ internal sealed class SharedMemory(NodeOptions options, KvMachine machine)
     private long BytesOf(RaftNode raft) =>
         _shares.SharedBytes(peers: raft.Membership.Members.Count - 1) - machine.LeaseBytes - machine.SessionBytes;
 
-    /// <summary>One delete can add a tombstone for every key, and a replica cannot refuse a committed entry.</summary>
+    /// <summary>
+    /// Adds headroom for tombstones. One delete can add one for every key, and a replica cannot refuse a committed
+    /// entry.
+    /// </summary>
     private long WithTombstones(long engineBytes) => Math.Max(
         engineBytes, Math.Min(engineBytes + (machine.Engine.KeyCount * TombstoneBytes), _shares.DefaultStateBytes));
 }

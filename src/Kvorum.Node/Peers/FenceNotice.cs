@@ -1,12 +1,14 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// A frame that reports the sender's durable fence. It is not a Raft message, and goes only to peers that announced
-/// support for <paramref name="Version"/>.
+/// A frame that reports the sender's version fence: the cluster version that its data directory durably requires. It is
+/// not a Raft message, and goes only to peers that announced support for <paramref name="Version"/>.
 /// </summary>
 internal readonly record struct FenceNotice(int Version, bool WantsReply)
 {
-    /// <summary>Raft messages start with their encoding version, which is never this.</summary>
+    /// <summary>
+    /// The frame's first byte. Raft messages start with their encoding version, which never has this value.
+    /// </summary>
     private const byte Marker = 0xFE;
 
     public static FenceNotice? Decode(ReadOnlySpan<byte> frame) => frame is [Marker, var low, var high, 0 or 1]

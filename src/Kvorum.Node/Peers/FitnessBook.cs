@@ -1,9 +1,14 @@
 namespace Kvorum.Node;
 
-/// <summary>What peers last reported, and the round trips to them. Times are in microseconds. Any thread.</summary>
+/// <summary>
+/// Stores each peer's last <see cref="Fitness"/> report and the round-trip times to it. Times are in microseconds.
+/// Thread-safe.
+/// </summary>
 internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
 {
-    /// <summary>Round trips and stalls are judged over so many reports: three election timeouts.</summary>
+    /// <summary>
+    /// The number of reports over which round trips and stalls are evaluated, which span three election timeouts.
+    /// </summary>
     public const int SamplesMax = 6;
 
     private readonly Lock _lock = new();
@@ -11,7 +16,7 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
     private readonly long _start = time.GetTimestamp();
     private readonly long _ageMax = 2 * options.ElectionMicroseconds;
 
-    /// <summary>Since this node started.</summary>
+    /// <summary>The microseconds since this node started; never 0.</summary>
     public long Now => 1 + (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMicrosecond);
 
     public void Receive(ulong node, FitnessNotice notice)
@@ -38,7 +43,7 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
         }
     }
 
-    /// <summary>The peer may come back as another process, so its report is out of date.</summary>
+    /// <summary>Invalidates a disconnected peer's report, since it may return as a new process.</summary>
     public void OnLost(ulong node)
     {
         lock (_lock)
@@ -50,7 +55,7 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
         }
     }
 
-    /// <summary>Forgets who is no member.</summary>
+    /// <summary>Removes the reports of nodes that are not members.</summary>
     public void Keep(Func<ulong, bool> isMember)
     {
         lock (_lock)
@@ -59,7 +64,7 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
         }
     }
 
-    /// <summary>Null unless the peer reported lately.</summary>
+    /// <summary>Returns the peer's report, or null if there is no recent one.</summary>
     public Fitness? Of(ulong node)
     {
         lock (_lock)
@@ -68,7 +73,7 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
         }
     }
 
-    /// <summary>As last reported, however long ago; null for never.</summary>
+    /// <summary>Returns the node's last reported leader priority, however old; null if it never reported one.</summary>
     public int? PriorityOf(ulong node)
     {
         lock (_lock)

@@ -4,14 +4,16 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// A frame that reports the sender's <see cref="Fitness"/>; the layout is in docs/formats.md. It is not a Raft message.
-/// Its times give the round trip without a response of its own, as in NTP.
+/// Its timestamps give the round-trip time without a dedicated response, as in NTP.
 /// </summary>
 /// <param name="SentAt">Microseconds on the sender's clock; never 0.</param>
 /// <param name="Echo">The <paramref name="SentAt"/> of the receiver's last notice; 0 for none.</param>
-/// <param name="Held">Microseconds since that notice arrived.</param>
+/// <param name="Held">The microseconds since the echoed notice arrived.</param>
 internal readonly record struct FitnessNotice(long SentAt, long Echo, long Held, Fitness Fitness)
 {
-    /// <summary>Raft messages start with their encoding version, which is never this.</summary>
+    /// <summary>
+    /// The frame's first byte. Raft messages start with their encoding version, which never has this value.
+    /// </summary>
     private const byte Marker = 0xFD;
     private const int HeadBytes = 32;
     private const int TripBytes = 12;

@@ -1,7 +1,7 @@
 namespace Kvorum.Node;
 
 /// <summary>Another voter as the leader sees it.</summary>
-/// <param name="Fitness">Its recent report, with nearly its worst times; null without one.</param>
+/// <param name="Fitness">The voter's recent report, which has its second-worst times; null if there is none.</param>
 /// <param name="IsCaughtUp">It responds, may vote, and could take over without delay.</param>
 /// <param name="AckTime">Microseconds that it takes to acknowledge an entry.</param>
 internal sealed record Rival(ulong Node, Fitness? Fitness, bool IsCaughtUp, long AckTime)
@@ -9,18 +9,20 @@ internal sealed record Rival(ulong Node, Fitness? Fitness, bool IsCaughtUp, long
     public int Priority => Fitness?.Priority ?? NodeOptions.LeaderPriorityDefault;
 }
 
-/// <param name="Own">The leader's value of what the reason names: a priority, or microseconds.</param>
-/// <param name="Other">The successor's.</param>
+/// <param name="Own">The leader's value of the deciding measure: a priority, or microseconds.</param>
+/// <param name="Other">The successor's value of the deciding measure.</param>
 internal sealed record LeaderMove(ulong To, LeaderMoveReason Reason, long Own, long Other);
 
 /// <summary>
-/// Decides whether a leader hands over, and to whom: for its disk, else for priority, else for latency. It reads no
-/// clock; times are in microseconds. DESIGN.md explains the rules.
+/// Decides whether a leader should transfer leadership, and to which voter. It checks the disk first, then priority,
+/// then latency. It reads no clock, and times are in microseconds. DESIGN.md explains the rules.
 /// </summary>
 /// <param name="timeout">The election timeout, which is the unit of every wait.</param>
 internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatency)
 {
-    /// <summary>A rival must save a third of the commit latency, and this much more.</summary>
+    /// <summary>
+    /// The fixed margin, in microseconds, by which the leader's commit latency must exceed 1.5 times a successor's.
+    /// </summary>
     private const long GainMin = 20_000;
 
     // Waits, in election timeouts.
@@ -70,18 +72,20 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         }
     }
 
-    /// <summary>Who should follow if the leader is asked to hand over: a higher rank is better.</summary>
+    /// <summary>Ranks a voter as the target of a requested transfer. A higher rank is better.</summary>
     public int RankOf(Rival rival, Fitness own, IReadOnlyList<Rival> rivals) =>
         !rival.IsCaughtUp || rival.Fitness is { IsDiskWell: false } ? 0
         : 1 + (2 * rival.Priority)
             + (rivals.Any(other => IsClearlyFaster(CostOf(other, own, rivals), CostOf(rival, own, rivals))) ? 0 : 1);
 
-    /// <param name="own">With the leader's best times, so that noise speaks for staying.</param>
-    /// <param name="isBusy">The leader's own work could explain its times, and would move with the role.</param>
-    /// <returns>Null for nearly always.</returns>
+    /// <param name="own">The leader's fitness, with its best times, so that noise favors keeping the leader.</param>
+    /// <param name="isBusy">
+    /// Whether the leader's load could explain its times. That load would move to any successor.
+    /// </param>
+    /// <returns>The transfer to start, or null to remain leader.</returns>
     public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<Rival> rivals)
     {
-        // One look after a pause of the process says little about the time in between.
+        // Cap the elapsed time: one sample after a process pause says little about the entire pause.
         var elapsed = Math.Min(now - _decidedAt, timeout);
         _decidedAt = now;
         Rival[] ready = [.. rivals.Where(rival => rival is { IsCaughtUp: true, Fitness: not { IsDiskFull: true } })];
@@ -92,7 +96,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // The same reason again means that the transfer failed or did not last. A disk that stays slow cannot wait.
+        // Back off if the same reason recurs, since the transfer failed or did not last. A slow disk is too urgent for
+        // that.
         var (until, length) = _pauses[(int)move.Reason];
         length = move.Reason is LeaderMoveReason.SlowDisk ? PauseMin * timeout
             : Longer(length, now - until, move.Reason is LeaderMoveReason.Priority ? Confirmation : PauseMin);
@@ -106,7 +111,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         var reason = own.IsDiskFull ? LeaderMoveReason.FullDisk : LeaderMoveReason.SlowDisk;
         var best = better.MaxBy(rival => (RankOf(rival, own, rivals), -rival.AckTime));
 
-        // Every disk stalls now and then, so this one must be the slower one for most of the time.
+        // Every disk stalls occasionally, so require the leader's disk to be the slower one most of the time.
         _slowDiskFor = Math.Clamp(_slowDiskFor + (best is null ? -elapsed : elapsed), 0, DiskConfirmation * timeout);
         return best is not null && (own.IsDiskFull || _slowDiskFor == DiskConfirmation * timeout)
             ? new LeaderMove(best.Node, reason, own.Sync, best.AckTime)
@@ -115,7 +120,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
 
     private LeaderMove? ForPriority(long now, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
     {
-        // Whoever moved leadership here sees the result first, and a predecessor that is shutting down has time to go.
+        // Wait after a transfer, so that its requester sees the result and a stopping predecessor has time to exit.
         if (now - _transferredAt < TenureMin * timeout)
         {
             return null;
@@ -131,7 +136,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private LeaderMove? ForLatency(
         long now, long elapsed, Fitness own, bool isBusy, Rival[] ready, IReadOnlyList<Rival> rivals)
     {
-        // Both ends measure a link. The lower value cancels a clock that runs at the wrong rate.
+        // Both ends measure a link. Taking the lower value compensates for a clock that runs at the wrong rate.
         (ulong, long)[] trips =
         [
             .. own.RoundTrips.Select(trip => (trip.Node, Math.Min(
@@ -147,13 +152,13 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // Slow from the start: an operator chose this node, or the slowness came with the role.
+        // A leader that is slow right after a transfer stays: an operator chose it, or leading is what makes it slow.
         if (now - _transferredAt < Probation * timeout)
         {
             _heldUntil = now + (WaitMax * timeout);
         }
 
-        // Four busy rounds cancel a calm one, so a leader that is nearly always busy stays.
+        // Four busy rounds cancel one idle round of evidence, so a leader that is nearly always busy stays.
         _outdoneAt = now;
         _outdoneFor = Math.Clamp(_outdoneFor + (isBusy ? -elapsed / 4 : elapsed), 0, (Confirmation + 1) * timeout);
         return !isBusy && _outdoneFor > Confirmation * timeout && now >= _heldUntil
@@ -164,7 +169,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private bool IsSteady(long now, Rival rival) => rival.Fitness is { IsDiskWell: true, IsBehind: false }
         && _health.TryGetValue(rival.Node, out var health) && now - health.Since >= health.Wait;
 
-    /// <summary>Twice the last wait, unless it was followed by a long calm.</summary>
+    /// <summary>Doubles the previous wait, or resets it to the minimum after a long stable period.</summary>
     private long Longer(long wait, long calm, int timeoutsMin) => Math.Clamp(
         calm >= wait + (Forgiveness * timeout) ? 0 : 2 * wait, timeoutsMin * timeout, WaitMax * timeout);
 
@@ -192,6 +197,6 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         return durable.Count >= majority ? fitness.Stall + durable[majority - 1] : null;
     }
 
-    /// <param name="Since">Null while it is not healthy.</param>
+    /// <param name="Since">When the voter became healthy; null while it is unhealthy.</param>
     private readonly record struct Health(long? Since, long Wait);
 }

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// What each peer's directory showed to be durable, as this process saw it: told to the peer when it comes back. In
-/// memory only; written by the replica, read by whoever says hello.
+/// Tracks the term and log index that each peer has shown to be durable. They are sent in the handshake, so that a peer
+/// can detect that it lost data. The table is in memory only. The replica writes it, and handshakes read it.
 /// </summary>
 internal sealed class PromiseBook
 {
@@ -12,7 +12,7 @@ internal sealed class PromiseBook
     private readonly SortedDictionary<NodeId, Page> _pages = [];
     private (NodeId From, Term Term) _newest;
 
-    /// <summary>The peer has this directory from now on; what another one promised it need not keep.</summary>
+    /// <summary>Starts tracking a peer's incarnation, and discards the record of any other.</summary>
     public void Begin(NodeId peer, ulong incarnation)
     {
         lock (_lock)
@@ -25,7 +25,7 @@ internal sealed class PromiseBook
         }
     }
 
-    /// <summary>Forgets who is no peer any more.</summary>
+    /// <summary>Removes the records of nodes that are no longer peers.</summary>
     public void Keep(IReadOnlyList<ulong> peers)
     {
         lock (_lock)
@@ -37,7 +37,9 @@ internal sealed class PromiseBook
         }
     }
 
-    /// <summary>What is proven by a message: only such as leave a node after a sync, or from a leader.</summary>
+    /// <summary>
+    /// Records the durable state that a message proves. Only messages sent after a sync, or by a leader, prove any.
+    /// </summary>
     public void Note(Message message, RaftNode raft)
     {
         switch (message)
@@ -59,7 +61,9 @@ internal sealed class PromiseBook
         }
     }
 
-    /// <summary>What a directory of the peer promised; nothing when another one was seen last.</summary>
+    /// <summary>
+    /// Returns the known durable state of this incarnation of the peer; zeros if another incarnation was seen last.
+    /// </summary>
     public PeerPromise Of(NodeId peer, ulong incarnation)
     {
         lock (_lock)
@@ -69,7 +73,8 @@ internal sealed class PromiseBook
     }
 
     /// <param name="isOfTerm">
-    /// The entry is of the leader's term, so the peer's term was written before it. Of an older entry it need not be.
+    /// Whether the acknowledged entry is from the leader's term. Only then does it prove that the peer's term is
+    /// durable.
     /// </param>
     private void NoteAcknowledged(AppendReply reply, bool isOfTerm)
     {

@@ -3,12 +3,14 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Says why peers are refused: each peer and reason at once, and at most once a minute afterwards, with how often it
-/// came meanwhile. Who knocks without end fills no log. Any thread.
+/// Logs why peers are refused, with a rate limit. Each pair of peer and reason is logged immediately, and then at most
+/// once a minute with a count of the repeats. Thread-safe.
 /// </summary>
 internal sealed class RefusalLog(TimeProvider time, NodeNames names, ILogger logger)
 {
-    /// <summary>The most peers and reasons that are told apart; what comes beyond is one more of them.</summary>
+    /// <summary>
+    /// The most pairs of peer and reason that are tracked separately. Further ones share a single entry.
+    /// </summary>
     public const int KnownMax = 64;
 
     public static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(1);
@@ -50,7 +52,7 @@ internal sealed class RefusalLog(TimeProvider time, NodeNames names, ILogger log
         }
     }
 
-    /// <returns>Whether there is a free place.</returns>
+    /// <returns>Whether the table has space for another entry.</returns>
     private bool ForgetOld()
     {
         foreach (var (key, last) in _known.ToArray())

@@ -3,10 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Measures how long a leader's heartbeat and its answer take, by the read round both carry: the first heartbeat of a
-/// round to a peer, and the first answer that confirms the round. Replica's thread.
+/// Measures a leader's round-trip time to each peer, from the first heartbeat of a read round to the first reply that
+/// confirms it. Used on the replica's thread.
 /// </summary>
-/// <remarks>Reads begin rounds; so that an idle cluster is measured, too, the leader begins one now and then.</remarks>
+/// <remarks>
+/// Normally reads start the rounds. The leader also starts one periodically, so that an idle cluster is measured too.
+/// </remarks>
 internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long periodTicks)
 {
     private readonly SortedDictionary<NodeId, Sampling> _peers = [];
@@ -40,7 +42,7 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
 
             if (heartbeat.ReadRound != peer.NewestRound)
             {
-                // One round at a time: on a busy, distant link the next one always starts before the response.
+                // Keep the pending sample: on a busy, distant link, the next round always starts before the response.
                 peer.NewestRound = heartbeat.ReadRound;
                 peer.Pending ??= (heartbeat.ReadRound, time.GetTimestamp());
             }
@@ -69,7 +71,10 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     {
         public Term Term => term;
 
-        /// <summary>Null at first: a leader that is too far away to commit never starts a round.</summary>
+        /// <summary>
+        /// The newest round sent. It starts as null so that the first heartbeat is timed, since a leader that is too
+        /// distant to commit never starts a round.
+        /// </summary>
         public ulong? NewestRound { get; set; }
 
         public (ulong Round, long SentAt)? Pending { get; set; }

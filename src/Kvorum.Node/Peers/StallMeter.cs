@@ -39,8 +39,8 @@ internal sealed class StallMeter(long tick)
     }
 
     /// <summary>
-    /// Gaps count in full when they fill half of the round, and less the rarer they are: a throttled process stalls in
-    /// every scheduling period, a garbage collection only now and then.
+    /// Records the round's stall time. Gaps count in full if they fill half of the round, and less if they are rarer: a
+    /// throttled process stalls in every scheduling period, whereas garbage collections are occasional.
     /// </summary>
     public void EndRound(long now)
     {

@@ -1,29 +1,31 @@
 namespace Kvorum.Node;
 
-/// <summary>Where work runs: on threads of its own in a live node, in virtual time in the simulator.</summary>
+/// <summary>Runs a node's work: on threads in production, and in virtual time in the simulator.</summary>
 public interface IExecutor
 {
-    /// <summary>
-    /// Makes a worker that calls <paramref name="turn"/> after each wake, never twice at the same time.
-    /// </summary>
+    /// <summary>Creates a worker that calls <paramref name="turn"/> after each wake-up, never concurrently.</summary>
     /// <param name="name">For thread names and traces.</param>
-    /// <param name="turn">Does all work that is there, then returns; may block in I/O; never throws.</param>
+    /// <param name="turn">Does all pending work and returns. It may block on I/O, and must not throw.</param>
     /// <param name="every">
-    /// Wakes it by itself this often, too, or up to three times as rarely while nothing else wakes it. Null: never.
+    /// The interval at which the worker also wakes automatically, or null for none. It may be up to three times as long
+    /// while the worker is idle.
     /// </param>
     IWorker Attach(string name, Action turn, TimeSpan? every = null);
 
-    /// <summary>Runs work that belongs to callers (their continuations) soon, anywhere, in any order.</summary>
+    /// <summary>Queues callers' continuations, to run on any thread and in any order.</summary>
     void Queue(IThreadPoolWorkItem work);
 }
 
-/// <summary>A place where one component's work runs, one turn at a time.</summary>
+/// <summary>Runs one component's work serially. Each call of its work function is a turn.</summary>
 public interface IWorker
 {
     /// <summary>Makes sure a turn begins after this call. Any thread; wakes before a turn begins coalesce.</summary>
     void Wake();
 
-    /// <summary>The same, but the executor may run the turn on a thread other than the worker's own.</summary>
+    /// <summary>
+    /// Ensures that a turn begins after this call, but lets the executor run it on a thread other than the worker's
+    /// own.
+    /// </summary>
     void Wake(Handoff handoff) => Wake();
 
     /// <summary>Waits for the running turn to end (unless called from it); no turn begins afterwards.</summary>

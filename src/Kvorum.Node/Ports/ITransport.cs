@@ -1,9 +1,9 @@
 namespace Kvorum.Node;
 
-/// <summary>Carries frames (bytes) between nodes. It never sees what is in them.</summary>
+/// <summary>Carries opaque frames of bytes between nodes.</summary>
 /// <remarks>
-/// Frames to one peer arrive in the order sent, or not at all; a frame may be lost with its connection. Nodes are named
-/// by the number behind their id, so that a transport needs no consensus type.
+/// Frames to one peer arrive in the order sent, but may be lost when a connection breaks. Node ids are plain numbers,
+/// so that a transport does not depend on Raft's types.
 /// </remarks>
 public interface ITransport
 {
@@ -20,36 +20,38 @@ public interface ITransport
     bool ReportsConnections => false;
 
     /// <summary>
-    /// Queues one frame and returns at once; the bytes are copied. Any thread. Dropped silently when there is no
-    /// connection or the peer's queue is full: the protocol repeats itself.
+    /// Copies one frame into the send queue and returns immediately. The frame is silently dropped if there is no
+    /// connection or the queue is full, since the protocol tolerates loss. Thread-safe.
     /// </summary>
     void Send(ulong peer, ReadOnlySpan<byte> frame);
 
     /// <summary>
-    /// Takes back, as far as that is possible, what was sent to a peer and has not reached it, at the price of the
-    /// connection; then dials anew. Called when a leader has fallen silent and callers were told that the outcome of
-    /// what they sent there is unknown: it should not be done when the network works again.
-    /// Any thread; returns at once.
+    /// Aborts the connection to a peer, discarding undelivered frames as far as possible, and reconnects. It is called
+    /// when a leader goes silent, so that requests already reported as having an unknown outcome are not executed when
+    /// the network recovers. Thread-safe and non-blocking.
     /// </summary>
     void Reset(ulong peer);
 
-    /// <summary>Starts dialling the peers and accepting them; what comes in goes to <paramref name="gate"/>.</summary>
+    /// <summary>
+    /// Starts dialling peers and accepting their connections. Incoming data goes to <paramref name="gate"/>.
+    /// </summary>
     void Start(PeerGate gate);
 
     /// <summary>
-    /// From now on dials and accepts exactly these peers (this node is never among them); connections to others are
-    /// closed. Any thread, before or after <see cref="Start"/>. Called before <see cref="Start"/> and with the whole
-    /// list each time the membership in force changes. A member whose address is not known stands in it with an empty
-    /// name and URL, and the transport goes on with what it knows. Called with nobody and then with the same list
-    /// again when all handshakes must be repeated.
-    /// A hello of this cluster from a node that is not in the list still goes to <see cref="PeerGate.Judge"/>, and when
-    /// that lets it in its frames are delivered: a node that was away, or joins, may not know yet who leads.
+    /// Sets the peers to dial and accept, excluding this node, and closes connections to any others. It is called
+    /// before <see cref="Start"/> and after every membership change. To repeat all handshakes, the node passes an empty
+    /// list and then the full one. Thread-safe.
     /// </summary>
+    /// <remarks>
+    /// A member with an unknown address has an empty name and URL, and the transport keeps any address that it has. A
+    /// hello from an unlisted node of this cluster must still go to <see cref="PeerGate.Judge"/>, and if it is
+    /// accepted, its frames must be delivered: a joining or lagging node may not know the leader yet.
+    /// </remarks>
     void SetPeers(IReadOnlyList<MemberAddress> peers);
 
     /// <summary>
-    /// A peer named this URL as its own. It may have moved, or its log may be outdated: so the URL is only worth trying
-    /// while the peer is not reached at the one from <see cref="SetPeers"/>. Any thread; returns at once.
+    /// Suggests a URL that a peer reported for itself. The peer may have moved, or its log may be outdated, so try this
+    /// URL only while the one from <see cref="SetPeers"/> fails. Thread-safe and non-blocking.
     /// </summary>
     void SuggestPeerUrl(ulong peer, string peerUrl)
     {

@@ -4,7 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Encodes messages and gives them to the transport. One per thread that sends: it reuses one buffer.
+/// Encodes messages and passes them to the transport. It reuses one buffer, so each sending thread needs its own
+/// instance.
 /// </summary>
 /// <param name="withholds">Selects messages to drop, as a network might.</param>
 internal sealed class Outbox(ITransport transport, Func<Message, bool>? withholds = null)

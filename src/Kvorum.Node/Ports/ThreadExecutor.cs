@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 /// asked for it, which saves a context switch. Completions run on the thread pool.
 /// </summary>
 /// <remarks>
-/// With <see cref="ThreadLoan"/>, the only place in this project that knows threads; everything else sees
+/// Only this class, its workers and <see cref="ThreadLoan"/> manage threads. The rest of the project uses
 /// <see cref="IExecutor"/>.
 /// </remarks>
 public sealed class ThreadExecutor : IExecutor
@@ -27,7 +27,10 @@ public sealed class ThreadExecutor : IExecutor
 
     public void Queue(IThreadPoolWorkItem work) => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
 
-    /// <summary>Runs on the threads of periodic workers, which never run another worker's turn.</summary>
+    /// <summary>
+    /// Checks all workers for blocked turns. It runs on the threads of periodic workers, which never run another
+    /// worker's turn.
+    /// </summary>
     private void Supervise()
     {
         foreach (var worker in _workers)

@@ -7,7 +7,9 @@ namespace Kvorum.Node;
 /// <remarks>Use and dispose it on the thread that created it.</remarks>
 public sealed class ThreadLoan : IDisposable
 {
-    /// <summary>Turns per <see cref="RunWorkers"/>, so that load cannot keep the thread from its own duty.</summary>
+    /// <summary>
+    /// The most turns per call of <see cref="RunWorkers"/>, so that load cannot starve the thread's own work.
+    /// </summary>
     private const int TurnsMax = 8;
 
     [ThreadStatic]
@@ -20,7 +22,8 @@ public sealed class ThreadLoan : IDisposable
     private bool _isReplaced;
 
     /// <param name="startReplacement">
-    /// Starts another thread for this thread's duty. Called on any thread when a turn blocks, until it succeeds.
+    /// Starts a thread that takes over this thread's own work. It is called on any thread when a turn blocks, until it
+    /// succeeds.
     /// </param>
     public ThreadLoan(Action startReplacement)
     {
@@ -30,8 +33,10 @@ public sealed class ThreadLoan : IDisposable
 
     internal static ThreadLoan? Current => _current;
 
-    /// <summary>Runs the workers that this thread has woken, the latest first. Call it under no lock.</summary>
-    /// <returns>False if the thread was replaced meanwhile; it must then give up its duty.</returns>
+    /// <summary>Runs the workers that this thread has woken, most recent first. The caller must hold no lock.</summary>
+    /// <returns>
+    /// False if another thread has taken over meanwhile, in which case this one must stop its own work.
+    /// </returns>
     public bool RunWorkers()
     {
         _isLent = true;
@@ -51,7 +56,7 @@ public sealed class ThreadLoan : IDisposable
         }
     }
 
-    /// <summary>Leaves the workers that this thread has woken to their own threads.</summary>
+    /// <summary>Signals the workers that this thread has woken to run on their own threads instead.</summary>
     public void HandOver()
     {
         while (_woken.TryPop(out var worker))
@@ -88,7 +93,7 @@ public sealed class ThreadLoan : IDisposable
             }
             catch (OutOfMemoryException)
             {
-                // No thread could start. This one keeps its duty, and the next tick tries again.
+                // No thread could be started. This one stays in charge, and the next tick tries again.
             }
         }
     }

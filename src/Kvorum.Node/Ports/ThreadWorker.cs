@@ -2,7 +2,7 @@ namespace Kvorum.Node;
 
 /// <summary>A worker of the <see cref="ThreadExecutor"/>. Whichever thread claims a pending turn runs it.</summary>
 /// <param name="supervise">Called before each turn on the thread of a periodic worker.</param>
-#pragma warning disable CA1001 // The event holds nothing outside the heap as long as no wait handle is asked for.
+#pragma warning disable CA1001 // The event has no unmanaged resource unless its wait handle is requested.
 internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Action supervise)
     : IWorker, IThreadPoolWorkItem
 #pragma warning restore CA1001
@@ -10,16 +10,21 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     private const int Pending = 1;
     private const int Running = 2;
 
-    /// <summary>Longer turns mean load or a slow disk. They get the worker's own thread, and run in parallel.</summary>
+    /// <summary>
+    /// The longest turn that may run on another thread. Longer turns indicate load or a slow disk, and run in parallel
+    /// on the worker's own thread.
+    /// </summary>
     private static readonly TimeSpan ShortTurn = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>A lent thread that spends longer in one turn is replaced.</summary>
+    /// <summary>A lent thread that spends longer than this in one turn is replaced.</summary>
     private static readonly TimeSpan BlockedTurn = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>After so many periods without a wake, a periodic worker's periods are longer.</summary>
+    /// <summary>The number of periods without a wake-up after which a periodic worker slows down.</summary>
     private const int IdlePeriods = 50;
 
-    /// <summary>Within what <see cref="TickClock"/> catches up with.</summary>
+    /// <summary>
+    /// The factor by which an idle worker's period grows. It is low enough that <see cref="TickClock"/> loses no ticks.
+    /// </summary>
     private const double IdleFactor = TickClock.TicksMax - 0.5;
 
     private readonly ManualResetEventSlim _event = new(false, spinCount: 0);
@@ -89,7 +94,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     }
 
     /// <summary>Runs the pending turn, unless another thread has claimed it.</summary>
-    /// <param name="loan">The calling thread, if it has other duties.</param>
+    /// <param name="loan">The calling thread's loan, if that thread has other work of its own.</param>
     /// <returns>Whether a wake came during the turn; the caller must then arrange the next one.</returns>
     public bool RunPending(ThreadLoan? loan)
     {
@@ -113,7 +118,10 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         return (Interlocked.And(ref _state, ~Running) & Pending) != 0;
     }
 
-    /// <summary>Keeps a blocked turn from holding up its thread's other duties, or turns queued behind it.</summary>
+    /// <summary>
+    /// Replaces a lent thread whose turn is blocked, and moves a pending turn to the worker's own thread in case it is
+    /// stuck behind one.
+    /// </summary>
     public void Supervise()
     {
         if (_loan is { } loan && TimeProvider.System.GetElapsedTime(Volatile.Read(ref _begunAt)) > BlockedTurn)
@@ -148,7 +156,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         using var loan = every is null ? new ThreadLoan(StartThread) : null;
         while (!_isStopped)
         {
-            // A timed wait, because a timer would wake a pool thread as well.
+            // Use a timed wait, because a timer would also wake a pool thread.
             _event.Wait((_quietPeriods < IdlePeriods ? every : every * IdleFactor) ?? Timeout.InfiniteTimeSpan);
             _event.Reset();
             Interlocked.Exchange(ref _isSignaled, 0);

@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class TickClock(TimeProvider time, TimeSpan interval)
 {
-    /// <summary>The most ticks a late replica catches up with at once; the rest of a pause is forgotten.</summary>
+    /// <summary>The most ticks that a delayed replica processes at once. The rest of a pause is skipped.</summary>
     public const int TicksMax = 3;
 
     /// <summary>Pauses belong to one series unless the replica runs undisturbed for this many ticks.</summary>
@@ -23,10 +23,12 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
     /// <summary>What <see cref="TakeTicks"/> would return. Any thread.</summary>
     public long Due => Math.Clamp((time.GetTimestamp() - Volatile.Read(ref _last)) / _interval, 0, TicksMax);
 
-    /// <summary>The time of leases: ticks since the start, with the pauses of a starved process. Any thread.</summary>
+    /// <summary>
+    /// The clock for leases: ticks since startup, including the repeated pauses of a CPU-starved process. Thread-safe.
+    /// </summary>
     /// <remarks>
-    /// A single pause is still forgotten: it may be a jump of the clock, which must not end a lease early. A pause
-    /// counts once two of about its length came shortly before it.
+    /// A single pause is skipped, because it may be a clock jump, which must not expire a lease early. A pause counts
+    /// only if two of similar length occurred shortly before it.
     /// </remarks>
     public long Elapsed
     {
@@ -58,7 +60,7 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
                 return (int)ticks;
             }
 
-            // The process was paused. Peers' messages are read first, and time goes on from here.
+            // The process was paused. Skip the missed ticks, so that peers' messages are read before any timeout fires.
             _pauses = (Math.Max(_pauses.Longest, ticks), Math.Max(_pauses.Second, Math.Min(_pauses.Longest, ticks)));
             _pausedAt = _elapsed;
             return TicksMax;

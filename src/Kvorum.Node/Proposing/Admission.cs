@@ -3,8 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Takes a command through the <see cref="LogWindow"/>, then does what <see cref="ProposalGate.Decide"/> says.
-/// Thread-safe. The simulator runs it, so every wait must end on the executor or on a timer.
+/// Admission control for writes: passes a command through the <see cref="LogWindow"/>, then acts on
+/// <see cref="ProposalGate.Decide"/>. Thread-safe. The simulator runs this code, so every wait must resume on the
+/// executor or on a timer.
 /// </summary>
 /// <param name="catchUp">Completes once this node has applied all that was committed before the call.</param>
 internal sealed class Admission(
@@ -62,7 +63,10 @@ internal sealed class Admission(
         }
     }
 
-    /// <summary>A node that lags would refuse by an outdated state, or underestimate a deleted range.</summary>
+    /// <summary>
+    /// Submits the command at once if the local state admits it, and otherwise catches up and decides again. A lagging
+    /// node could refuse because of outdated state, or underestimate a deleted range.
+    /// </summary>
     private Task<CommandResult> AdmitAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
         !CommandCost.ReturnsDeletedRange(command) && gate.CostOf(command) is var cost
@@ -78,7 +82,7 @@ internal sealed class Admission(
         var cost = gate.CostOf(command);
         for (var hasWaited = false; _stopReason is null; hasWaited = true)
         {
-            // Only a preview recognizes a retry.
+            // A command with a session always needs a preview, which is the only way to detect a retry.
             var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
             if (decision.Action is GateAction.Preview)
             {
@@ -138,7 +142,8 @@ internal sealed class Admission(
     }
 
     /// <param name="outgrowsEntry">
-    /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
+    /// Whether the command can use far more memory than its entry. If its caller gives up, the reservation is then kept
+    /// until the entry may have been applied.
     /// </param>
     private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>

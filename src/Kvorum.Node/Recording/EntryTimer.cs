@@ -14,7 +14,7 @@ namespace Kvorum.Node;
 /// </remarks>
 internal sealed class EntryTimer(Recording recording, NodeNames names)
 {
-    /// <summary>The most entries that are started in one second.</summary>
+    /// <summary>The most entries per second that are timed.</summary>
     internal const int PerSecondMax = 40;
 
     private const int PendingMax = 128;
@@ -75,7 +75,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
             }
         }
 
-        // Looked up now: under load a slot is reused long before the entry is finished.
+        // Look up the proposal time now: under load, its slot is reused long before the entry is finished.
         if (effects.Forwarded.Count > 0)
         {
             foreach (var timing in _pending)

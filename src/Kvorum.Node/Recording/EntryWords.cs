@@ -5,14 +5,14 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>What a log entry does, in a few words for people: "put colour", "transaction of 3".</summary>
+/// <summary>Describes a log entry in a few human-readable words, such as "put colour" or "transaction of 3".</summary>
 /// <remarks>The server's KeyRedaction parses these texts, and must know every form that names a key.</remarks>
 internal static class EntryWords
 {
     /// <summary>The longest text, in characters.</summary>
     public const int CharactersMax = 40;
 
-    /// <summary>The longest key in it, in characters, the sign that it is cut included.</summary>
+    /// <summary>The most characters of a key in a description, including the ellipsis.</summary>
     public const int KeyCharactersMax = 24;
 
     private const string Unknown = "unknown to this version";
@@ -25,7 +25,7 @@ internal static class EntryWords
         _ => Unknown,
     };
 
-    /// <summary>A key as text: what is not printable is escaped, what is too long ends with "…".</summary>
+    /// <summary>Formats a key as text. Unprintable bytes are escaped, and a long key is truncated with "…".</summary>
     public static string Key(ReadOnlySpan<byte> key, int charactersMax = KeyCharactersMax)
     {
         var text = new StringBuilder();
@@ -57,7 +57,7 @@ internal static class EntryWords
         return text.ToString();
     }
 
-    /// <summary>Nothing that is invisible, ends the line or turns it around.</summary>
+    /// <summary>False for characters that are invisible, break the line or change the text direction.</summary>
     private static bool IsPrintable(Rune rune) => Rune.GetUnicodeCategory(rune) is not (
         UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.LineSeparator
         or UnicodeCategory.ParagraphSeparator or UnicodeCategory.OtherNotAssigned or UnicodeCategory.PrivateUse);

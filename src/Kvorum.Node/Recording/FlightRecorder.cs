@@ -4,23 +4,22 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Remembers the last <see cref="InputsMax"/> inputs in short form, for a look after the replica stopped. Replica
+/// Keeps summaries of the last <see cref="InputsMax"/> Raft inputs, for diagnosis after a failure. Only the replica's
 /// thread writes.
 /// </summary>
 internal sealed class FlightRecorder
 {
-    /// <summary>Inputs remembered.</summary>
     public const int InputsMax = 4096;
 
     private const int FirstInputs = 64;
 
-    // Grows up to its largest size before anything is written over.
+    // The ring grows to its maximum size before any item is overwritten.
     private (long Tick, Input? Input)[] _ring = new (long, Input?)[FirstInputs];
     private long _count;
 
     public void Record(long tick, Input input)
     {
-        // Payloads are not kept alive: a proposal or message with entries is noted by its shape.
+        // Store only summaries of proposals and messages, so that their payloads can be collected.
         if (_count == _ring.Length && _ring.Length < InputsMax)
         {
             Array.Resize(ref _ring, _ring.Length * 2);
@@ -52,7 +51,7 @@ internal sealed class FlightRecorder
         _ => input,
     };
 
-    /// <summary>An input's shape without its payload.</summary>
+    /// <summary>A summary of an input, without its payload.</summary>
     private sealed record Seen(string Text) : Input
     {
         public override string ToString() => Text;

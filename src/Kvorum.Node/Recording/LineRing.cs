@@ -3,12 +3,12 @@ using System.Buffers;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The newest lines with their sequence numbers and times, as many as fit; a new one pushes out the oldest. Grows up to
-/// its largest size before that. Not thread-safe.
+/// A ring buffer of text lines with their sequence numbers and times. It grows to its size limit, and then evicts the
+/// oldest lines. Not thread-safe.
 /// </summary>
 internal sealed class LineRing(int bytesMax)
 {
-    /// <summary>What one line costs beside its bytes.</summary>
+    /// <summary>The memory of one line in addition to its text.</summary>
     private const int LineOverheadBytes = 32;
 
     private const int FirstBytes = 16 * 1024;
@@ -17,12 +17,14 @@ internal sealed class LineRing(int bytesMax)
     private byte[] _bytes = new byte[Math.Min(FirstBytes, bytesMax)];
     private Line[] _lines = new Line[FirstLines];
 
-    // Both count up for ever; the place in the array is the remainder.
+    // These counters only increase. The array position is the counter modulo the array's length.
     private long _firstLine;
     private long _nextLine;
     private long _nextByte;
 
-    /// <summary>Lines by number, oldest first, up to but without <see cref="End"/>.</summary>
+    /// <summary>
+    /// The number of the oldest line. Valid numbers run from here up to <see cref="End"/>, exclusive.
+    /// </summary>
     public long Begin => _firstLine;
 
     public long End => _nextLine;
@@ -125,8 +127,8 @@ internal sealed class LineRing(int bytesMax)
         _bytes = bytes;
     }
 
-    /// <param name="Micros">When, in microseconds.</param>
+    /// <param name="Micros">The line's timestamp, in microseconds.</param>
     /// <param name="Start">Bytes that were written before this line.</param>
-    /// <param name="IsWhole">A state that a reader understands without any before it.</param>
+    /// <param name="IsWhole">Whether the line is a full state rather than a delta.</param>
     public readonly record struct Line(long Sequence, long Micros, long Start, int Length, bool IsWhole);
 }

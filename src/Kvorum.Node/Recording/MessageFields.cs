@@ -7,7 +7,8 @@ namespace Kvorum.Node;
 internal static class MessageFields
 {
     /// <summary>
-    /// What a busy cluster sends all the time, and a sample tells; elections, refusals and the like are told each.
+    /// Whether a busy cluster sends this kind of message constantly, so that only a sample is recorded. Others, such as
+    /// votes, are always recorded.
     /// </summary>
     public static bool IsFrequent(Message message) => message
         is AppendEntries or AppendReply { Accepted: true } or Heartbeat or HeartbeatReply or ForwardProposals
@@ -100,7 +101,7 @@ internal static class MessageFields
                 Entry(json, "before"u8, reply.Before);
                 json.WriteNumber("entries"u8, reply.Entries.Length);
                 break;
-            default: break; // ReadIndexRequest and TimeoutNow have nothing more to say.
+            default: break; // ReadIndexRequest and TimeoutNow have no further fields to record.
         }
     }
 

@@ -7,10 +7,12 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
 {
     private const int KnownMax = 4 * Membership.NodesMax;
 
-    /// <summary>Newest first. Former members stay, because they appear in logs after their removal.</summary>
+    /// <summary>
+    /// The named members, newest first. Former members are kept, because they appear in logs after their removal.
+    /// </summary>
     private volatile MemberAddress[] _known = [.. initial.Where(member => member.Name.Length > 0)];
 
-    /// <summary>The one in force.</summary>
+    /// <summary>The current membership. Setting it adds its members' names.</summary>
     public Membership Membership
     {
         get;
@@ -25,7 +27,7 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
         }
     } = Membership.Empty;
 
-    /// <summary>Whether this node is meant.</summary>
+    /// <summary>Whether the id is this node's.</summary>
     public bool IsOwn(NodeId node) => node.Value == ownNode;
 
     /// <summary>For recordings: the name, else "n" and the id.</summary>
@@ -34,7 +36,9 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
     /// <summary>For logs and errors: the name, else the id.</summary>
     public string NameOrId(ulong node) => Find(node) ?? $"{node:x}";
 
-    /// <summary>Replaces "node ID" with "node NAME" in a reason that is stored, or sent by a peer, with ids.</summary>
+    /// <summary>
+    /// Replaces each "node ID" with "node NAME" in a message. Messages that are stored or sent by peers use ids.
+    /// </summary>
     public string Resolve(string reason) => _known.Aggregate(reason, static (text, member) => text
         .Replace($"node {member.Node:x} ", $"node {member.Name} ", StringComparison.Ordinal)
         .Replace($"node {member.Node:x}.", $"node {member.Name}.", StringComparison.Ordinal));
@@ -53,7 +57,7 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
             + Part(", learners ", membership.Learners);
     }
 
-    /// <summary>Null for nobody.</summary>
+    /// <summary>Returns the node's name for recordings, or null if the id is null.</summary>
     public string? Of(NodeId? node) => node is { } known ? Of(known) : null;
 
     /// <summary>E.g. "n1, n2 and n3".</summary>

@@ -4,8 +4,8 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>A note of a recording: a sentence about this node, without its subject.</summary>
-/// <param name="Event">A stable word for programs (docs/formats.md, Recordings).</param>
+/// <summary>A human-readable event in a recording. Its text is a sentence whose omitted subject is this node.</summary>
+/// <param name="Event">A stable, machine-readable event name (docs/formats.md, Recordings).</param>
 internal readonly record struct Note(string Event, string Text, bool IsWarning = false)
 {
     /// <summary>The member with which contact was lost or regained.</summary>
@@ -14,7 +14,7 @@ internal readonly record struct Note(string Event, string Text, bool IsWarning =
     /// <summary>The term that the peer led when contact was lost.</summary>
     public Term? LedTerm { get; init; }
 
-    /// <summary>The time since the peer's last message, if that dates the loss.</summary>
+    /// <summary>The time since the peer's last message; null if that does not indicate when contact was lost.</summary>
     public TimeSpan? Silence { get; init; }
 
     public bool IsDisconnected { get; init; }
@@ -46,7 +46,7 @@ internal readonly record struct Note(string Event, string Text, bool IsWarning =
     }
 }
 
-/// <summary>What the core reports, in sentences for people.</summary>
+/// <summary>Describes Raft's events in human-readable sentences.</summary>
 internal static class NoteWords
 {
     /// <param name="silence">How long the election timer had been running before this step.</param>

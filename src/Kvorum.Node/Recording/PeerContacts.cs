@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Notes when contact with a member is lost and regained. Followers send each other nothing, so silence counts only
-/// between a leader and its followers. Time is counted in ticks, so a node that was frozen blames nobody.
+/// Records when contact with a member is lost and regained. Followers send each other nothing, so silence counts only
+/// between a leader and its followers. Time is counted in ticks, so a pause of this process is not mistaken for a
+/// peer's silence.
 /// </summary>
 internal sealed class PeerContacts(
     NodeId own, int electionTicks, TimeSpan tickInterval, NodeNames names, Action<Note> record)
@@ -12,7 +13,10 @@ internal sealed class PeerContacts(
     public const string Lost = "contact-lost";
     public const string Regained = "contact-regained";
 
-    /// <summary>Longer than the pause between two pre-votes, which are all that nodes without a leader send.</summary>
+    /// <summary>
+    /// The silence after which contact counts as lost. It exceeds the interval between pre-votes, the only messages of
+    /// leaderless nodes.
+    /// </summary>
     private readonly long _silentTicksMax =
         Math.Max(3L * electionTicks, 2 * TimeSpan.TicksPerSecond / tickInterval.Ticks);
 
@@ -31,7 +35,8 @@ internal sealed class PeerContacts(
             _contacts.Add(contact = new Contact(peer));
         }
 
-        // A dead member's last messages may arrive after the other connection to it has ended.
+        // Only a handshake ends a disconnection, since a dead member's last messages may still arrive on its other
+        // connection.
         contact.IsDisconnected &= !isHandshake;
         if (contact.IsDisconnected)
         {
@@ -83,7 +88,7 @@ internal sealed class PeerContacts(
 
     private void Lose(Contact contact, long now, bool isDisconnected)
     {
-        // After a time in which none was expected, the last message does not date the failure.
+        // The last message does not indicate the time of failure if no messages were expected for a while after it.
         var isDated = (contact.ExpectedSince ?? now) - contact.HeardAt <= _silentTicksMax;
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
@@ -117,7 +122,9 @@ internal sealed class PeerContacts(
 
         public long HeardAt { get; set; }
 
-        /// <summary>Null while the peer has no reason to send anything.</summary>
+        /// <summary>
+        /// The tick since which a message is expected; null while the peer has no reason to send any.
+        /// </summary>
         public long? ExpectedSince { get; set; }
 
         public Term? LedTerm { get; set; }

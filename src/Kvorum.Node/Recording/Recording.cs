@@ -6,8 +6,8 @@ using System.Text.Json;
 namespace Kvorum.Node;
 
 /// <summary>
-/// What happened on a node since its process started, as JSON lines (docs/formats.md, Recordings), within
-/// <see cref="BytesMax"/>: the oldest messages go first, then the rest. Thread-safe.
+/// A node's recent events, as JSON lines (docs/formats.md, Recordings). It keeps up to <see cref="BytesMax"/>, and
+/// evicts the oldest peer messages separately from other events. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Given to a node as <see cref="NodeOptions.Recording"/> and kept by its host, so that it outlives a node that is
@@ -16,27 +16,31 @@ namespace Kvorum.Node;
 public sealed class Recording
 {
     /// <summary>
-    /// What is kept, in bytes, unless that is more than 1/48 of the memory limit. A node with its usual rates fills it
-    /// in more than half an hour.
+    /// The capacity in bytes, unless 1/96 of the available memory is less. At typical rates it holds more than half an
+    /// hour.
     /// </summary>
     public const int BytesMax = 16 * 1024 * 1024;
 
     /// <summary>The largest event, in bytes.</summary>
     public const int EventBytesMax = 64 * 1024;
 
-    /// <summary>The most that one call of <see cref="Read"/> copies, in bytes: meanwhile nothing is recorded.</summary>
+    /// <summary>
+    /// The most bytes that one call of <see cref="Read"/> copies, since recording is blocked meanwhile.
+    /// </summary>
     public const int ReadBytesMax = 256 * 1024;
 
-    /// <summary>Messages have a part of their own: however many come, the rest stays.</summary>
+    /// <summary>
+    /// The share of the capacity for peer messages, which have their own buffer so that they cannot evict other events.
+    /// </summary>
     private const int MessageBytesMax = 6 * 1024 * 1024;
 
-    /// <summary>For copies of the notes on elections and failures, which must outlast the routine events.</summary>
+    /// <summary>The capacity for copies of election and failure events, which must outlast routine events.</summary>
     private const int HistoryBytesMax = 2 * EventBytesMax;
 
-    /// <summary>Space for "t", "n", "i" and "k", beside the name of the node.</summary>
+    /// <summary>The space for the fields "t", "n", "i" and "k", excluding the node's name.</summary>
     private const int HeadBytes = 256;
 
-    /// <summary>A node tells its whole state at least this often, so that a reader may begin anywhere.</summary>
+    /// <summary>The interval at which a node records its full state, so that a reader can start at any point.</summary>
     private static readonly TimeSpan WholeStateInterval = TimeSpan.FromSeconds(10);
 
     private static readonly SearchValues<char> KindCharacters = SearchValues.Create("abcdefghijklmnopqrstuvwxyz-");
@@ -62,7 +66,7 @@ public sealed class Recording
     {
     }
 
-    /// <param name="origin">Times are counted from here.</param>
+    /// <param name="origin">The time that timestamps are relative to.</param>
     internal Recording(string node, TimeProvider time, DateTimeOffset origin, int bytesMax)
     {
         ArgumentException.ThrowIfNullOrEmpty(node);
@@ -88,12 +92,12 @@ public sealed class Recording
         }
     }
 
-    /// <summary>Entries whose index is a multiple of this are timed; 0 while nobody reads the recording.</summary>
+    /// <summary>Entries whose index is a multiple of this are timed; 0 while the recording has no reader.</summary>
     public ulong TimingStride { get; internal set; }
 
-    /// <summary>Adds an event of the host's.</summary>
-    /// <param name="kind">Small letters and "-".</param>
-    /// <param name="write">Adds fields to the open object that has t, n, i and k already.</param>
+    /// <summary>Adds an event on behalf of the node's host.</summary>
+    /// <param name="kind">The event's kind, in lowercase letters and "-".</param>
+    /// <param name="write">Writes the event's own fields. The fields t, n, i and k are added automatically.</param>
     /// <exception cref="ArgumentException">
     /// The event is larger than <see cref="EventBytesMax"/>; nothing of it is kept.
     /// </exception>
@@ -128,9 +132,9 @@ public sealed class Recording
     }
 
     /// <summary>
-    /// Copies whole lines, each with its line feed, with a sequence above <paramref name="after"/>, oldest first: at
-    /// most <paramref name="bytesMax"/> and <see cref="ReadBytesMax"/>, but always one if there is one. Returns the
-    /// last sequence copied, or <paramref name="after"/>.
+    /// Copies the lines with a sequence number above <paramref name="after"/>, oldest first and with their line feeds.
+    /// It stops at <paramref name="bytesMax"/> or <see cref="ReadBytesMax"/>, but copies at least one available line.
+    /// Returns the last sequence number copied, or <paramref name="after"/>.
     /// </summary>
     public long Read(long after, IBufferWriter<byte> lines, int bytesMax)
     {
@@ -163,8 +167,8 @@ public sealed class Recording
     }
 
     /// <summary>
-    /// The sequence after which the newest <paramref name="span"/> of events comes. What is read from there begins with
-    /// the node's whole state, however long ago it changed.
+    /// Returns the sequence number to read after in order to get the last <paramref name="span"/> of events, beginning
+    /// with a full state. Returns 0 if no full state is that old.
     /// </summary>
     public long After(TimeSpan span)
     {
@@ -201,10 +205,12 @@ public sealed class Recording
 
     internal TimeProvider Time => _time;
 
-    /// <summary>Whether somebody has read since the last call. An open page reads several times a second.</summary>
+    /// <summary>
+    /// Whether the recording was read since the last call. An open dashboard reads it several times a second.
+    /// </summary>
     internal bool TakeWasRead() => Interlocked.Exchange(ref _wasRead, 0) == 1;
 
-    /// <summary>The next state should be a whole one.</summary>
+    /// <summary>Whether the next recorded state should be a full one rather than a delta.</summary>
     internal bool IsWholeStateDue
     {
         get
@@ -216,9 +222,11 @@ public sealed class Recording
         }
     }
 
-    /// <summary>Adds the replica's state; one that is too large is left out, for the replica must go on.</summary>
+    /// <summary>
+    /// Adds the replica's state. An oversized state is skipped, because an exception would stop the replica.
+    /// </summary>
     /// <param name="fields">An object with the event's own fields.</param>
-    /// <param name="isWhole">It tells everything, not only what has changed.</param>
+    /// <param name="isWhole">Whether this is the full state rather than a delta.</param>
     internal void AddState(ReadOnlySpan<byte> fields, bool isWhole)
     {
         if (!Fits(fields))
@@ -236,7 +244,7 @@ public sealed class Recording
         }
     }
 
-    /// <summary>Adds an event of the replica's; one that is too large is left out.</summary>
+    /// <summary>Adds an event of the replica, unless it is too large.</summary>
     /// <param name="fields">An object with the event's own fields.</param>
     /// <param name="isHistory">Also keep it for <see cref="ReadHistory"/>.</param>
     internal void Add(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields, bool isHistory = false)
@@ -251,7 +259,7 @@ public sealed class Recording
             var now = Micros();
             if (_whole.Length > 0 && IsOlder(now, 2 * WholeStateInterval))
             {
-                // Nobody steps this replica any more; a reader who begins here must still see what became of it.
+                // The replica is no longer running. Repeat its last full state for readers that start here.
                 Append("state"u8, _whole, now, isWhole: true);
             }
 
@@ -264,7 +272,9 @@ public sealed class Recording
         }
     }
 
-    /// <summary>The lines of the newest notes on elections, failures and membership, however old they are.</summary>
+    /// <summary>
+    /// Returns the lines of the latest election, failure and membership events, however old they are.
+    /// </summary>
     internal ReadOnlyMemory<byte> ReadHistory()
     {
         var lines = new ArrayBufferWriter<byte>();
@@ -281,7 +291,7 @@ public sealed class Recording
 
     private bool Fits(ReadOnlySpan<byte> fields) => fields.Length <= EventBytesMax - _head.Length;
 
-    /// <summary>The last whole state, by a clock that may have been set back meanwhile.</summary>
+    /// <summary>Whether the last full state is older than the given age, or the clock was set back since.</summary>
     private bool IsOlder(long now, TimeSpan than) => now < _wholeAt || now - _wholeAt >= (long)than.TotalMicroseconds;
 
     private long Micros() => (_time.GetUtcNow() - _origin).Ticks / TimeSpan.TicksPerMicrosecond;
@@ -296,7 +306,7 @@ public sealed class Recording
         _news = null;
     }
 
-    /// <summary>The object's beginning, up to its first own field.</summary>
+    /// <summary>Formats the start of an event's JSON object, with the fields that all events have.</summary>
     private ReadOnlySpan<byte> Head(ReadOnlySpan<byte> kind, long micros, long sequence, bool hasFields)
     {
         var to = new Text(_head);

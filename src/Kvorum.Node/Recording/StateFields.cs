@@ -4,14 +4,15 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>A replica's state as it was told last, and what of it is news. Not thread-safe.</summary>
+/// <summary>Holds a replica's last recorded state and detects changes to it. Not thread-safe.</summary>
 internal sealed class StateFields(NodeNames names, TimeSpan tick)
 {
-    /// <summary>Entries of the log's end that are told.</summary>
+    /// <summary>The number of newest log entries in a recorded state.</summary>
     public const int EntriesMax = 12;
 
     /// <summary>
-    /// That the election timer began anew is no news for so long: of an idle cluster the heartbeats tell it.
+    /// The minimum interval between states that differ only in a reset election timer. In an idle cluster, the recorded
+    /// heartbeats already show the resets.
     /// </summary>
     private static readonly TimeSpan TimerInterval = TimeSpan.FromSeconds(1);
 
@@ -21,7 +22,7 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     private readonly Part _unconnected = new();
     private readonly (EntryId Id, string Text)[] _texts = new (EntryId, string)[EntriesMax];
     private Membership? _membership;
-    private NodeId[] _lost = []; // Replaced, never changed.
+    private NodeId[] _lost = []; // Copy-on-write.
     private NodeId[]? _toldLost;
     private readonly long _timerTicks = TimerInterval.Ticks / tick.Ticks;
     private Figures _told;
@@ -32,7 +33,9 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
 
     public bool IsLeading => _told.Role == "leader";
 
-    /// <summary>Something changed that people want to see at once. Asked after each step.</summary>
+    /// <summary>
+    /// Whether a change, such as a new role or leader, should be recorded immediately. Checked after each step.
+    /// </summary>
     public bool IsUrgent(RaftNode raft) =>
         raft.Role != _role || raft.Term.Value != _told.Term
         || raft.Leader != _told.Leader || raft.VotedFor != _told.Vote
@@ -45,9 +48,9 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         _lost = isUp ? others : [.. others, peer];
     }
 
-    /// <summary>Takes over the replica's present state.</summary>
+    /// <summary>Captures the replica's current state.</summary>
     /// <param name="ticks">The time now.</param>
-    /// <returns>Whether anything in it is news.</returns>
+    /// <returns>Whether it has changes that are worth recording.</returns>
     public bool Update(RaftNode raft, long ticks)
     {
         var before = _told;
@@ -108,7 +111,7 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         _votes = 0;
     }
 
-    /// <summary>Writes all of it, or the figures and what of the rest is news.</summary>
+    /// <summary>Writes the full state, or only the scalar fields and the collections that changed.</summary>
     public void Write(Utf8JsonWriter json, bool isWhole)
     {
         (_toldAt, _toldTimer) = (_told.Ticks, _told.TimerBegan);
@@ -225,7 +228,7 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         json.WriteEndArray();
     }
 
-    /// <summary>An entry is put into words once; after that it may leave memory.</summary>
+    /// <summary>Returns an entry's description, which is cached because the entry may be evicted from memory.</summary>
     private string TextAt(RaftNode raft, LogIndex index, out Term term)
     {
         var isInMemory = raft.TryGetEntry(index, out var entry);
@@ -239,13 +242,13 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         return known.Text;
     }
 
-    /// <param name="Timeout">In ticks; 0 for a leader.</param>
+    /// <param name="Timeout">The election timeout in ticks; 0 for a leader.</param>
     /// <param name="TimerBegan">The tick at which the election timer began.</param>
     private readonly record struct Figures(
         string Role, ulong Term, NodeId? Vote, NodeId? Leader, ulong Commit, ulong Applied, EntryId Last, ulong Start,
         int Timeout, long TimerBegan, long Ticks);
 
-    /// <summary>A field that is told only when it changed, as JSON.</summary>
+    /// <summary>A JSON field that a delta includes only if it has changed.</summary>
     private sealed class Part
     {
         private ArrayBufferWriter<byte> _told = new();

@@ -2,10 +2,14 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>Measures how long ago a rising target passed the index that has been reached.</summary>
+/// <summary>
+/// Measures how long one log index has lagged behind another, such as the applied index behind the commit index.
+/// </summary>
 internal sealed class Backlog
 {
-    /// <summary>Beyond it, a new target is marked only once an old one is reached.</summary>
+    /// <summary>
+    /// The most target samples kept. At this limit, a new one is added only after an old one is reached.
+    /// </summary>
     internal const int MarksMax = 4096;
 
     private readonly Queue<(LogIndex Index, long At)> _marks = new();

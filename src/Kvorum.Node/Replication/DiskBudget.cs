@@ -2,31 +2,47 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Divides the disk space that this node has or could take between its log and its data.</summary>
+/// <summary>Divides the disk space available to this node, used or free, between its log and its data.</summary>
 internal sealed class DiskBudget(NodeOptions options, KvMachine machine, ReplicaLog log)
 {
-    /// <summary>Data is on disk in an old, a new and a sent snapshot, and in a log of that size.</summary>
+    /// <summary>
+    /// The copies of the data on disk with the memory engine: an old snapshot, a new one, one being sent, and a log of
+    /// equal size.
+    /// </summary>
     private const int CopiesMax = 4;
 
-    /// <summary>With an engine on disk: its files, their waste, a merge, a reserve and a peer's snapshot.</summary>
+    /// <summary>
+    /// The multiple of the data size that an on-disk engine needs, for its files, obsolete data, a merge, a reserve and
+    /// a peer's snapshot.
+    /// </summary>
     private const int EngineCopiesMax = 6;
 
-    /// <summary>The log's largest part of the space, and history's smallest part of what is free.</summary>
+    /// <summary>
+    /// The divisor for the log's maximum share of the total space, and for history's minimum share of the free space.
+    /// </summary>
     private const int ShareDivisor = 8;
 
-    /// <summary>The segment in use, the next one, and the one in which the log starts.</summary>
+    /// <summary>
+    /// The segments beyond the log's nominal size: the current one, the preallocated one, and the partly truncated
+    /// oldest one.
+    /// </summary>
     private const int ExtraSegments = 3;
 
     private long _dataBytesMax = long.MaxValue;
 
-    /// <summary>Since when each measurement has allowed less data than the limit, and the most that one did.</summary>
+    /// <summary>
+    /// While measurements stay below the limit: the tick at which that began, and the highest of them.
+    /// </summary>
     private (long Since, long Bytes)? _shortage;
 
     private volatile bool _isMeasuring;
     private long _nextTick;
     private ulong _measuredIndex;
 
-    /// <summary>As last measured: once a second while it can matter, on the snapshot worker's thread.</summary>
+    /// <summary>
+    /// Returns the last computed limit for the data size. While it can matter, the snapshot worker recomputes it once a
+    /// second.
+    /// </summary>
     public long DataBytesMax(long now)
     {
         var engine = machine.Engine;
@@ -48,12 +64,12 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     }
 
     /// <summary>
-    /// The next limit. Another program may need the disk only briefly, while dropped history is gone on all members. So
-    /// the limit rises at once, but falls only after a lasting shortage.
+    /// Returns the next limit, which rises immediately but falls only after a lasting shortage. Another program may
+    /// need the disk only briefly, whereas dropped history is lost on all members.
     /// </summary>
     private long Follow(long now, long allowed, long free)
     {
-        // Nothing is freed before a snapshot of the remaining data fits, or a merge's next file.
+        // Trimming frees no space unless a snapshot of the remaining data, or a merge's next file, fits on the disk.
         var needed = machine.Engine.KeepsRecords ? options.WalSegmentBytes : allowed;
         if (allowed >= _dataBytesMax || needed > free)
         {

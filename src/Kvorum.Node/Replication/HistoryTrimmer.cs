@@ -8,9 +8,9 @@ namespace Kvorum.Node;
 /// the memory. Every member does so for its own limits, so the tightest one decides. Replica's thread.
 /// </summary>
 /// <remarks>
-/// A step is 1/32 of the limit. Two steps below the limit, history is dropped down to three steps below it. Recent
-/// history, which watchers and paginated reads may need, goes only within one step of the limit, or for a write
-/// that waits at the <see cref="ProposalGate"/>.
+/// A step is 1/32 of the limit. When the data comes within two steps of the limit, it is trimmed to three steps below
+/// it. Watchers and paginated reads may need recent history, so that is dropped only within one step of the limit, or
+/// for a write that waits at the <see cref="ProposalGate"/>.
 /// </remarks>
 internal sealed class HistoryTrimmer(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
@@ -25,21 +25,23 @@ internal sealed class HistoryTrimmer(
     private readonly RevisionTimes _times = new(options.TicksOf(TimeSpan.FromSeconds(1)));
     private readonly DiskBudget _disk = new(options, state.Machine, log);
 
-    /// <summary>The engine's answer to where to compact.</summary>
+    /// <summary>The pending query for the revision to compact at.</summary>
     private Task<long>? _found;
 
     /// <summary>The last compaction proposed, which may be lost, and when the engine was last asked.</summary>
     private (long Revision, long Tick) _last = (0, long.MinValue / 2);
 
-    /// <summary>The most data beside which a waiting write fits.</summary>
+    /// <summary>The size to which the data must shrink for a waiting write to fit.</summary>
     private long _wantedBytes = long.MaxValue;
 
-    /// <summary>Until this tick, the engine keeps as little waste as it can, for that write.</summary>
+    /// <summary>
+    /// The tick until which the engine minimizes its unused memory, to make space for a waiting write.
+    /// </summary>
     private long _packsUntil;
 
     private long _nextLog;
 
-    /// <summary>The limit under which trimming leaves so many bytes.</summary>
+    /// <summary>Returns the limit at which trimming leaves the given number of bytes.</summary>
     public static long LimitThatKeeps(long bytes) => bytes / (StepsPerLimit - 3) * StepsPerLimit;
 
     public void OnTick(long now, RaftNode raft)
@@ -49,7 +51,8 @@ internal sealed class HistoryTrimmer(
         var engineBytesMax = state.Memory.ForEngine(raft);
         if (state.Applier.IsShortOfMemory || now < _packsUntil || _engine.BytesUsed > engineBytesMax)
         {
-            state.Worker.Wake(); // Writers wait, and nobody tells the engine when a reader lets go.
+            // Poll maintenance: writers are waiting, and the engine is not notified when a reader releases its view.
+            state.Worker.Wake();
         }
 
         NoteAge(now, raft);
@@ -100,8 +103,11 @@ internal sealed class HistoryTrimmer(
         }
     }
 
-    /// <summary>The most data that this node keeps, and what sets that limit. Tells the engine, too.</summary>
-    /// <param name="engineBytesMax">What an engine in memory can hold beside the clients.</param>
+    /// <summary>
+    /// Returns the limit for the data size and the resource that imposes it. Also updates the engine's limit for unused
+    /// space.
+    /// </summary>
+    /// <param name="engineBytesMax">The memory available to an in-memory engine after the clients' share.</param>
     private (long Bytes, string Resource) Limit(long now, long engineBytesMax)
     {
         var (quota, disk) = (options.QuotaOf(state.Machine), _disk.DataBytesMax(now));
@@ -122,7 +128,7 @@ internal sealed class HistoryTrimmer(
 
     private void NoteAge(long now, RaftNode raft)
     {
-        // What a starting node replays was written earlier.
+        // Take no samples during the replay at startup, since those revisions were written earlier.
         var oldest = Math.Max(1, _engine.CompactedRevision);
         if (_times.Samples > 0 || (raft.Leader is not null && _engine.Applied >= raft.LastEntry.Index)
             || now >= options.TicksOf(Recent))

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
-/// <summary>What <see cref="ImpairmentJudge"/> sees of a node in one tick.</summary>
+/// <summary>The measurements that <see cref="ImpairmentJudge"/> evaluates in each tick.</summary>
 /// <param name="SyncAge">How long the sync in progress has taken; zero for none.</param>
 /// <param name="IsAlone">There is no other member that clients could use.</param>
 internal readonly record struct Vitals(
@@ -11,9 +11,9 @@ internal readonly record struct Vitals(
     bool HasLeader, bool IsLeader, bool IsAlone);
 
 /// <summary>
-/// The one place that decides whether this node is impaired, and whether it sends its clients elsewhere. Ages are
-/// counted in ticks, which skip a pause of the process, so a pause alone impairs nothing. The replica's thread calls
-/// it; any thread reads the verdict.
+/// Decides whether this node is impaired, and whether it refuses requests so that clients fail over. Ages are counted
+/// in ticks, which skip process pauses, so a pause alone causes no impairment. The replica's thread updates it, and any
+/// thread may read the result.
 /// </summary>
 internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
 {
@@ -34,7 +34,9 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
     private long _largeEntryAt = long.MinValue / 2;
     private long _warnedAt = long.MinValue / 2;
 
-    /// <summary>Ticks with a leader: without one nobody can catch up.</summary>
+    /// <summary>
+    /// The number of ticks during which a leader was known. Only these count as lag, since catching up needs a leader.
+    /// </summary>
     private long _ledTicks;
     private long _syncTicks;
     private long _lastSyncTicks;
@@ -51,23 +53,33 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
     /// <inheritdoc cref="NodeStatus.IsRefusing"/>
     public bool IsRefusing => _isRefusing;
 
-    /// <summary>A follower that would answer a lease renewal late, long before that counts as an impairment.</summary>
+    /// <summary>
+    /// Whether this follower would respond late to a lease renewal. This becomes true long before the node counts as
+    /// impaired.
+    /// </summary>
     public bool IsLagging => _isLagging;
 
     /// <summary>
-    /// A caller whose timeout is longer than this may see the node catch up, and waits. Nobody waits for a disk.
+    /// The timeout above which a request waits instead of being refused, since the node may catch up in time. It is
+    /// effectively infinite if the disk is full or hung.
     /// </summary>
     public long PatienceTicks => Volatile.Read(ref _patienceTicks);
 
-    /// <param name="isWrite">A full follower that is still current can read, but would not see its own write.</param>
-    /// <returns>Null if the request may go on.</returns>
+    /// <param name="isWrite">
+    /// Whether the request is a write. An up-to-date follower with a full disk can serve reads, but could not apply a
+    /// new write.
+    /// </param>
+    /// <returns>The exception to fail the request with, or null if it may proceed.</returns>
     public NodeImpairedException? Refusal(bool isWrite, long timeoutTicks) =>
         (isWrite ? _isRefusingWrites : _isRefusing) && timeoutTicks <= PatienceTicks
         && _impairment is not Impairment.None and var impairment
             ? new NodeImpairedException(impairment)
             : null;
 
-    /// <summary>Heartbeats name only what this node has acknowledged; these messages tell what it lacks.</summary>
+    /// <summary>
+    /// Tracks the leader's commit index and the arrival of large entries. Heartbeats are ignored, because their commit
+    /// index is capped at this node's log.
+    /// </summary>
     public void OnReceived(Message message)
     {
         _leaderCommit = LogIndex.Max(_leaderCommit, message switch
@@ -83,7 +95,7 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         }
     }
 
-    /// <returns>Whether the verdict changed.</returns>
+    /// <returns>Whether the impairment or the decision to refuse requests changed.</returns>
     public bool Tick(long now, in Vitals vitals)
     {
         var before = (_impairment, _isRefusing, _isRefusingWrites);
@@ -91,8 +103,8 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         _since = _impairment is Impairment.None ? now : _since;
         _impairment = Diagnose(vitals);
 
-        // Where the others are no better off, waiting serves a client better than a refusal. They depend on the leader,
-        // and they have moved on without this disk only if they committed what it lacks.
+        // Refuse only if another member can do better. That is not the case if the leader's disk is at fault. With a
+        // follower's disk, it is the case only once the others have committed entries that this node lacks.
         _isRefusing = !vitals.IsAlone && _impairment switch
         {
             Impairment.None => false,
@@ -105,7 +117,8 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
         var lagTicks = Math.Max(_applyTicks, _behindTicks);
 
-        // Amid large entries a renewal would wait for all that this node has yet to receive, before any lag shows.
+        // Large entries count as lag in advance: a renewal would wait behind all those that this node has yet to
+        // receive.
         _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2
             || now - _largeEntryAt < options.ElectionTicks);
         var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;
@@ -137,7 +150,10 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         _behindTicks = _unreached.Age(_ledTicks, _leaderCommit, vitals.Applied);
     }
 
-    /// <summary>An impairment ends at a lower age than it starts at, so that the verdict does not flap.</summary>
+    /// <summary>
+    /// Determines the current impairment. It clears at a lower threshold than it starts at (hysteresis), so that it
+    /// does not flap.
+    /// </summary>
     private Impairment Diagnose(in Vitals vitals)
     {
         var isHung = _impairment is Impairment.DiskHung

@@ -11,7 +11,9 @@ internal sealed class LeaderUpkeep(
     NodeOptions options, RaftNode raft, KvMachine machine, ReplicaLog log, ReplicaPeers peers,
     ReplicaDiagnostics diagnostics, Action<Input> step)
 {
-    /// <summary>With more unsettled bytes, round trips measure the leader's own queues.</summary>
+    /// <summary>
+    /// The leader's backlog above which round-trip times reflect its own queues rather than the network.
+    /// </summary>
     private const long BacklogBytesMax = 512 * 1024;
 
     private readonly FitnessBook _book = peers.Fitness;
@@ -100,7 +102,10 @@ internal sealed class LeaderUpkeep(
         _choice.Observe(now, Rivals(now));
     }
 
-    /// <summary>Needs no report, so it also shows whose disk is faster in a cluster with older builds.</summary>
+    /// <summary>
+    /// Measures each peer's acknowledgement latency. This needs no fitness reports, so it can also compare disks with
+    /// older builds.
+    /// </summary>
     private void TimeAcks(long now)
     {
         var last = raft.LastEntry.Index;

@@ -5,13 +5,13 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The replica's place while its log is mended: asks the peers for what is missing and answers those who ask. It
-/// neither votes nor acknowledges nor serves; callers wait for their deadlines. Replica thread only, but for
-/// <see cref="Now"/>.
+/// Runs instead of the replica while the log is repaired: requests missing entries from peers, and serves their repair
+/// requests. It does not vote, acknowledge entries or serve clients, whose requests wait until their deadlines. Except
+/// for <see cref="Now"/>, it is used only on the replica's thread.
 /// </summary>
 internal sealed class Mending
 {
-    /// <summary>How long to wait before asking a full disk for room again, in ticks.</summary>
+    /// <summary>The delay before retrying a write on a full disk, in ticks.</summary>
     public const int RoomRetryTicks = 200;
 
     private readonly NodeRecovery _recovery;
@@ -29,7 +29,8 @@ internal sealed class Mending
     private MemberRecord[] _peers;
 
     /// <summary>
-    /// The newest committed membership that <see cref="_peers"/> come from. What the log holds may have been replaced.
+    /// The index of the newest committed membership that <see cref="_peers"/> reflects. Memberships in the log do not
+    /// count, since they may have been overwritten.
     /// </summary>
     private LogIndex _knownAt;
     private List<Input> _inputs = [];
@@ -61,10 +62,10 @@ internal sealed class Mending
     /// <summary>Ticks since the start: the node's logical time, which the replica takes over. Any thread.</summary>
     public long Now => Volatile.Read(ref _now);
 
-    /// <summary>The incarnation under which the peers meet this node.</summary>
+    /// <summary>The incarnation that this node presents in its handshakes.</summary>
     public ulong MetAs { get; private set; }
 
-    /// <summary>What is missing and who is asked, for a person.</summary>
+    /// <summary>A human-readable status: which entries are missing, and which peer is asked for them.</summary>
     public string Reason
     {
         get
@@ -83,8 +84,8 @@ internal sealed class Mending
     }
 
     /// <summary>
-    /// Lets the transport and the ledger know whom to talk to. Who is a member is not known for sure yet, so nothing
-    /// that depends on it is written down.
+    /// Passes the peer list to the transport and to <see cref="PeerLedger"/>. The membership is still uncertain, so
+    /// nothing that depends on it is persisted.
     /// </summary>
     public void MeetPeers()
     {
@@ -93,8 +94,8 @@ internal sealed class Mending
         _transport.SetPeers([.. _peers.Select(MemberAddress.Of)]);
     }
 
-    /// <summary>Works off everything that waits.</summary>
-    /// <returns>Whether the log is there, so that the replica can begin.</returns>
+    /// <summary>Processes all queued inputs and elapsed ticks.</summary>
+    /// <returns>Whether the log is repaired or salvaged, so that the replica can start.</returns>
     public bool Turn()
     {
         _inbox.Drain(ref _inputs, ref _newReads);
@@ -132,14 +133,14 @@ internal sealed class Mending
         }
         else if (input is Standing own && own.Peer.Value == _options.Node && own.Incarnation != MetAs)
         {
-            _transport.SetPeers([]); // The peers must see the new incarnation.
+            _transport.SetPeers([]); // Reconnect, so that the peers see the new incarnation.
             MeetPeers();
         }
     }
 
     /// <summary>
-    /// Members that moved or came since cannot be asked before it is known where they are, and what is missing may be
-    /// with them alone.
+    /// Updates the peer list from a membership notice. Members that have joined or moved may be the only ones with the
+    /// missing entries.
     /// </summary>
     private void Learn(MembershipNotice notice)
     {
@@ -196,7 +197,9 @@ internal sealed class Mending
         return true;
     }
 
-    /// <summary>Everybody of whom the directory or the options know: of each what was said last.</summary>
+    /// <summary>
+    /// Returns every peer named in the options, the snapshot or the log, each with its newest record.
+    /// </summary>
     private static IEnumerable<MemberRecord> PeersOf(NodeRecovery recovery, NodeOptions options)
     {
         var known = new SortedList<ulong, MemberRecord>();
@@ -213,7 +216,7 @@ internal sealed class Mending
 
         Add(options.Initial.Select(member => member.ToRecord()));
         Add(recovery.Snapshots.Newest?.Membership.Members ?? []);
-        foreach (var entry in recovery.Broken!.Runs.SelectMany(run => run.Entries)) // It is what is mended here.
+        foreach (var entry in recovery.Broken!.Runs.SelectMany(run => run.Entries)) // Not null during a repair.
         {
             if (entry.Kind is EntryKind.Membership
                 && MembershipCodec.TryDecode(entry.Payload, out var membership, out _))

@@ -4,18 +4,29 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The loop: takes what waits in the inbox, lets the core decide, and carries out its effects in order. It never waits:
-/// disk, peers and state machine report back as further inputs. The file to read first.
+/// The event loop that connects the Raft algorithm (<see cref="RaftNode"/>) to the network, the disk and the state
+/// machine. <see cref="Turn"/> feeds it the queued messages, ticks and client requests, and <see cref="Step"/> carries
+/// out the effects of each.
 /// </summary>
+/// <remarks>
+/// The loop does not wait for those effects. The transport sends messages, <see cref="LogWriter"/> makes entries
+/// durable, and <see cref="Applier"/> applies them, and their results return through the inbox as further inputs.
+/// <see cref="KvorumNode"/> creates these parts and runs one turn at a time.
+/// </remarks>
 internal sealed class Replica
 {
-    /// <summary>A status is at most this old, in ticks: not all it tells of comes from the replica.</summary>
+    /// <summary>
+    /// The most ticks between status updates. They are periodic because some fields change without any input to the
+    /// replica.
+    /// </summary>
     private const int StatusTicksMax = 10;
 
-    /// <summary>The room in the log below which renewals count as refused.</summary>
+    /// <summary>The log space that a lease renewal needs. With less, renewals count as impossible.</summary>
     private const int RenewalBytes = 256;
 
-    /// <summary>Renewals wait for the applier for this part of an election timeout.</summary>
+    /// <summary>
+    /// Renewals are acknowledged early once applying has stalled for the election timeout divided by this number.
+    /// </summary>
     private const int EarlyRenewalDivisor = 4;
 
     private readonly NodeOptions _options;
@@ -34,10 +45,13 @@ internal sealed class Replica
     private readonly List<LeaseExpire> _expiredLeases = [];
     private readonly ApplyRounds _applyRounds = new();
 
-    /// <summary>Whom a joining node talks to before it knows a member.</summary>
+    /// <summary>The peers that a joining node contacts until it knows the membership.</summary>
     private readonly MemberRecord[] _contacts;
 
-    /// <summary>No snapshot is begun while the log is replayed from disk, whose reads would wait behind it.</summary>
+    /// <summary>
+    /// The index that must be applied before log growth triggers a snapshot, which would delay the disk reads of the
+    /// startup replay.
+    /// </summary>
     private readonly LogIndex _replayEnd;
 
     private List<Input> _inputs = [];
@@ -51,7 +65,7 @@ internal sealed class Replica
     private long _now;
 
     /// <param name="now">The ticks that passed while the log was repaired.</param>
-    /// <param name="incarnation">The incarnation under which the peers met this node.</param>
+    /// <param name="incarnation">The incarnation that this node has presented in its handshakes.</param>
     public Replica(
         NodeOptions options, RaftNode raft, TimeProvider time, TickClock clock, long now, ulong incarnation,
         ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaPeers peers,
@@ -75,7 +89,7 @@ internal sealed class Replica
     /// <summary>Ticks since the start: the node's logical time. Any thread.</summary>
     public long Now => Volatile.Read(ref _now);
 
-    /// <summary>Works off everything that waits. Returns whether the caller should publish a new status.</summary>
+    /// <summary>Runs one iteration of the loop. Returns whether the caller should publish a new status.</summary>
     public bool Turn()
     {
         _placement.BeginTurn();
@@ -88,7 +102,7 @@ internal sealed class Replica
             Step(new CommitInterest(!_raft.AwaitsCommits));
         }
 
-        // Messages before ticks: after a pause a leader's sign of life is read before the timeout is believed.
+        // Messages come before ticks, so that after a pause a waiting heartbeat prevents an election timeout.
         foreach (var input in _inputs)
         {
             if (input is Receive received)
@@ -131,7 +145,7 @@ internal sealed class Replica
         return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
     }
 
-    /// <summary>Shows the transport and the status board the current state.</summary>
+    /// <summary>Publishes the current status and updates the transport's peer list.</summary>
     public void Publish()
     {
         _published = _raft.Membership;
@@ -140,7 +154,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// At once when who leads has changed, else at most once a tick: when something happened, or now and then.
+    /// Whether to publish a status: immediately after a change of leader or role, and otherwise on a tick if there was
+    /// activity or the last status is old.
     /// </summary>
     private bool IsStatusDue(long ticks, bool hasOtherLeader)
     {
@@ -154,7 +169,10 @@ internal sealed class Replica
         return isDue;
     }
 
-    /// <summary>Which directories peers have and what these promised; that this one began anew.</summary>
+    /// <summary>
+    /// Updates the state kept about peers, such as their incarnations and durable progress, before Raft handles an
+    /// input. Also reconnects if this node's own incarnation changed.
+    /// </summary>
     private void FollowDirectories(Input input)
     {
         if (input is Receive { Message: var message })
@@ -164,7 +182,8 @@ internal sealed class Replica
             _peers.Ledger.Promises.Note(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
-                _peers.Transport.SuggestPeerUrl(message.From.Value, url); // A member that moved hears no leader.
+                // A member whose address changed gets no heartbeats, so it campaigns, which reveals its new address.
+                _peers.Transport.SuggestPeerUrl(message.From.Value, url);
             }
         }
         else if (input is Standing standing && standing.Peer != _raft.Node)
@@ -174,12 +193,14 @@ internal sealed class Replica
         else if (input is Standing own && own.Incarnation != _incarnation)
         {
             _incarnation = own.Incarnation;
-            _reachable = null; // The peers must see the new incarnation.
+            _reachable = null; // Reconnect, so that the peers see the new incarnation.
             _peers.Transport.SetPeers([]);
         }
     }
 
-    /// <summary>Lets the transport and the ledger know whom to talk to, when that changed.</summary>
+    /// <summary>
+    /// Passes changes of the peer list and of leadership to the transport and the other components that track them.
+    /// </summary>
     private void FollowMembers()
     {
         if (!ReferenceEquals(_reachable, _raft.Reachable))
@@ -235,7 +256,7 @@ internal sealed class Replica
 
     private void TimeLeases()
     {
-        // A follower cannot see how much room the leader has left, but disks tend to fill up together.
+        // A follower uses its own free space as an estimate of the leader's, since disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
         var isRenewable = isLeader ? _log.Room.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Room.IsFull;
         var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
@@ -283,7 +304,8 @@ internal sealed class Replica
         _hasNews |= hasChanged;
         _requests.Relay.Tick(_now, _raft.Leader?.Value, judge.IsLagging);
 
-        // Writes that wait for a slow state machine are committed: their results are worth the wait.
+        // Fail waiting requests early, except writes behind a stalled apply: those are committed, so their results are
+        // worth waiting for.
         if (judge.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
         {
             _requests.Reads.Expire(_now + judge.PatienceTicks, new NodeImpairedException(judge.Impairment));
@@ -295,8 +317,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// A follower may hear the leader before its own first connection is up; Raft knows only of connections that broke.
-    /// A write or a change sent then would be lost, and is never sent twice.
+    /// Whether requests can be sent to the leader. A follower may receive from it before its own outgoing connection is
+    /// up, which Raft cannot see. A request forwarded then would be lost, and is never resent.
     /// </summary>
     private bool CanReachLeader() => _raft.Leader is { } leader
         && (leader == _raft.Node || !_peers.Transport.ReportsConnections
@@ -321,8 +343,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Without room in the log nothing more is taken on: what a leader sends is lost as a network would lose it, until
-    /// it is sent again.
+    /// Whether to drop an append because the log has no space for it. The leader treats that as message loss and
+    /// retransmits.
     /// </summary>
     private bool IsLost(Input input) =>
         input is Receive { Message: AppendEntries { Entries.IsEmpty: false } append }
@@ -347,7 +369,9 @@ internal sealed class Replica
         }
     }
 
-    /// <summary>One step and its effects. Returns the answer to a proposal, if the input was one.</summary>
+    /// <summary>
+    /// Passes one input to Raft and carries out its effects. Returns the outcome if the input was a proposal.
+    /// </summary>
     private ProposeOutcome? Step(Input input)
     {
         _hasNews |= input is not Tick;
@@ -365,7 +389,7 @@ internal sealed class Replica
             _log.Write(effects, _raft.Role);
         }
 
-        // Who waits for an entry is known before the entry can be applied.
+        // Register the waiting callers before their entries can be applied.
         var proposed = effects.Proposed;
         if (proposed is { Result: ProposeResult.Appended } appended)
         {
@@ -377,7 +401,8 @@ internal sealed class Replica
             _requests.Proposals.OnForwarded(effects.Forwarded[i]);
         }
 
-        // Before the entry can be applied, so that the status after a linearizable read has the current members.
+        // Publish a new membership before its entry can be applied, so that the status after a linearizable read
+        // includes it.
         if (!ReferenceEquals(_published, _raft.Membership))
         {
             Publish();
@@ -414,7 +439,10 @@ internal sealed class Replica
         return proposed;
     }
 
-    /// <summary>A leader's first commit covers all that was committed before its election (paper §8).</summary>
+    /// <summary>
+    /// Steps Raft. On a leader it also sets the catch-up target after a restart, since its first commit covers all
+    /// entries committed before its election (paper §8).
+    /// </summary>
     private Effects StepCore(Input input)
     {
         var commit = _raft.CommitIndex;
@@ -443,8 +471,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Durable before anybody hears of it: once the leader has forgotten what this node acknowledged, nobody would
-    /// remind a process that comes after this one.
+    /// Durably gives up the vote if Raft found that this node lost entries. This must precede the reply: the leader
+    /// then discards the acknowledgements, so the loss would be undetectable after a restart.
     /// </summary>
     private void GiveUpVote(Effects effects)
     {
@@ -465,7 +493,7 @@ internal sealed class Replica
         switch (input)
         {
             case SnapshotTaken or SnapshotInstalled:
-                // The core has decided how much of the log to keep; the files follow.
+                // Truncate the files to the log start that Raft has chosen.
                 _log.Cut(_raft.LogStart, isUrgent: input is SnapshotInstalled);
                 if (input is SnapshotInstalled installed && _log.Snapshots.NeedsSuccessor(installed.Snapshot))
                 {
@@ -493,7 +521,7 @@ internal sealed class Replica
 
     private void FollowLeader(LeaderChanged changed, Input input)
     {
-        // Given up by this node's own clock it has fallen silent: what was sent there may still be on its way.
+        // The leader timed out. Reset its connection to discard forwarded requests that may still be in flight.
         if (input is Tick && _leader is { } silent && silent != _raft.Node
             && (_requests.Proposals.AwaitsLeader || _requests.Admin.AwaitsLeader))
         {
@@ -529,7 +557,7 @@ internal sealed class Replica
                 break;
             case QuorumLost lost: Log.QuorumLost(logger, lost.Term.Value); break;
             case TailReplaced replaced: Log.TailReplaced(logger, replaced.From.Value, replaced.OldLast.Value); break;
-            case TailLost: break; // Done before the messages left.
+            case TailLost: break; // GiveUpVote handled this before the messages were sent.
             case PeerTailLost lost:
                 _peers.Ledger.DistrustVotes(lost.Peer, lost.Incarnation);
                 break;

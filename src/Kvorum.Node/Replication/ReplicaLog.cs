@@ -50,12 +50,15 @@ internal sealed record ReplicaLog(
         }
     }
 
-    /// <summary>A follower syncs on the thread that received the entries; a leader's readers keep reading.</summary>
+    /// <summary>
+    /// Queues a step's log write. A follower may sync on the thread that received the entries. A leader uses the
+    /// writer's thread, so that its network threads keep reading.
+    /// </summary>
     public void Write(Effects effects, Role role)
     {
         if (effects.LogStart is not null)
         {
-            Cuts.Clear(); // They belong to the log that is being replaced.
+            Cuts.Clear(); // The pending truncations refer to the log that is being replaced.
         }
 
         Writer.Add(effects);
@@ -94,7 +97,7 @@ internal sealed record ReplicaLog(
         SnapshotsWorker.Wake();
     }
 
-    /// <summary>Begins a snapshot of what is published. Applier's thread.</summary>
+    /// <summary>Starts a snapshot of the published state. Runs on the applier's thread.</summary>
     public void TakeSnapshot(EntryId lastIncluded, Membership membership)
     {
         Snapshots.Take(lastIncluded, membership);

@@ -4,7 +4,9 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>The state machine, the worker that applies entries to it, and its lease timers.</summary>
-/// <param name="Machine">For what any thread may ask: revisions, size, alarms.</param>
+/// <param name="Machine">
+/// The state machine. Use only its thread-safe properties, such as revisions, size and alarms.
+/// </param>
 internal sealed record ReplicaState(
     KvMachine Machine, Applier Applier, IWorker Worker, LeaseClock Leases, LeaseCheckpoints Checkpoints,
     SharedMemory Memory);

@@ -5,25 +5,29 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Writes what a replica does into a <see cref="Recording"/>: its state when that matters or now and then, a sample of
-/// the messages it gets, and notes in words. On the replica's thread, but for <see cref="Stopped"/>.
+/// Writes a replica's activity to a <see cref="Recording"/>: its state, a sample of received messages, and
+/// human-readable events. Except for <see cref="Stopped"/>, it is used only on the replica's thread.
 /// </summary>
 /// <remarks>
-/// A step costs a few comparisons. Time is counted in ticks, so that a step asks no clock either; text is made only of
-/// what is recorded.
+/// Most steps cost only a few comparisons. Time is counted in ticks to avoid reading the clock, and text is formatted
+/// only for events that are recorded.
 /// </remarks>
 internal sealed class ReplicaRecorder
 {
-    /// <summary>Without another role, term, vote, leader or membership a state is told at most this often.</summary>
+    /// <summary>
+    /// The minimum interval between recorded states, unless the role, term, vote, leader or membership changes.
+    /// </summary>
     private static readonly TimeSpan StateInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Of frequent messages one is told in this time: 40 a second.</summary>
+    /// <summary>The sampling interval for frequent messages: 40 per second.</summary>
     private static readonly TimeSpan MessageInterval = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>After a quiet moment so many may come at once: the answers of four peers.</summary>
+    /// <summary>
+    /// The burst of frequent messages that is recorded after a quiet period, enough for the replies of four peers.
+    /// </summary>
     private const int MessagesAtOnceMax = 4;
 
-    /// <summary>Entries are timed until nobody has read the recording for this many state intervals.</summary>
+    /// <summary>Entry timing stops once the recording has not been read for this many state intervals.</summary>
     private const int UnreadIntervalsMax = 10;
 
     private readonly Lock _lock = new();
@@ -45,7 +49,7 @@ internal sealed class ReplicaRecorder
     private EntryTimer? _timer;
     private long _readAt;
 
-    /// <param name="tellsAllMessages">Each, not a sample: for the simulator, whose time costs nothing.</param>
+    /// <param name="tellsAllMessages">Whether to record every message instead of a sample, for the simulator.</param>
     public ReplicaRecorder(NodeOptions options, Recording recording, bool tellsAllMessages = false)
     {
         _recording = recording;
@@ -61,7 +65,7 @@ internal sealed class ReplicaRecorder
             new NodeId(options.Node), options.ElectionTicks, options.TickInterval, _names, note => Tell(note));
     }
 
-    /// <summary>The replica takes its first input next.</summary>
+    /// <summary>Records the replica's start and its initial state, before its first input.</summary>
     public void Started(RaftNode raft)
     {
         lock (_lock)
@@ -73,7 +77,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    /// <summary>There is no replica yet: the log has a hole.</summary>
+    /// <summary>Records that the log is being repaired, so the replica has not started.</summary>
     public void Mending(string reason, (ulong Term, ulong LastIndex) found)
     {
         lock (_lock)
@@ -84,7 +88,9 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    /// <summary>The node stopped, by itself if there is a reason. Any thread; the first call counts.</summary>
+    /// <summary>
+    /// Records that the node stopped, or failed if a reason is given. Thread-safe; only the first call has an effect.
+    /// </summary>
     public void Stopped(string? reason)
     {
         lock (_lock)
@@ -102,7 +108,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    /// <summary>Records a Raft step, before its effects are carried out.</summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
         var isStateDue = false;
@@ -160,7 +166,7 @@ internal sealed class ReplicaRecorder
         _silentTicks = raft.ElectionElapsedTicks;
     }
 
-    /// <summary>Entries are timed only while a page is open.</summary>
+    /// <summary>Enables entry timing only while the recording has a reader, such as an open dashboard.</summary>
     private void FollowReaders()
     {
         if (_recording.TakeWasRead())
@@ -188,7 +194,8 @@ internal sealed class ReplicaRecorder
 
             if (NoteWords.Of(events[i], _names, silence, _state.IsLeading) is { } note)
             {
-                // A node without a majority starts and abandons pre-votes for as long as that lasts.
+                // Keep repeats out of the history: a node without a majority starts and abandons pre-votes
+                // continuously.
                 var isPreVote = events[i] is CampaignStarted { IsPreVote: true };
                 var isRepeat = _hasPreVoted && (isPreVote || events[i] is RoleChanged { Role: Role.Follower });
                 _hasPreVoted = isPreVote || isRepeat;
@@ -233,7 +240,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    /// <summary>Tells what is news of the replica's state, now.</summary>
+    /// <summary>Records the changes to the replica's state, or the full state if that is due.</summary>
     public void TellState(RaftNode raft)
     {
         lock (_lock)

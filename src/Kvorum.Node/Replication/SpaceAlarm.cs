@@ -4,17 +4,18 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Raises and lifts NOSPACE. The size of the same state differs from node to node, so each judges its own engine, and
-/// the log tells all of them from which entry on nothing more is taken. Replica's thread.
+/// Raises and clears the NOSPACE alarm. The same state has a different size on each node, so each checks its own
+/// engine. The alarm is a log entry, so all nodes refuse writes from the same index on. Used on the replica's thread.
 /// </summary>
 /// <remarks>
-/// A node that restarted, or was away, applies what happened long ago. So a state counts only after all that is
-/// committed was applied here.
+/// A restarted or lagging node passes through old states, so it acts only after confirming that it is up to date.
 /// </remarks>
 internal sealed class SpaceAlarm(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
-    /// <summary>The alarm is lifted when this part of the quota is free, so that it does not flap.</summary>
+    /// <summary>
+    /// The alarm is cleared only when the quota divided by this number is free, so that it does not flap.
+    /// </summary>
     private const int FreeDivisor = 32;
 
     private static readonly TimeSpan RoomMin = TimeSpan.FromSeconds(2);
@@ -23,16 +24,18 @@ internal sealed class SpaceAlarm(
     private readonly IEngine _engine = state.Machine.Engine;
     private readonly Alarm _own = new(options.Node, AlarmKind.SpaceExceeded);
 
-    /// <summary>What this node would propose if nothing changed.</summary>
+    /// <summary>The alarm change that this node will propose if the condition persists.</summary>
     private SetAlarm? _wanted;
 
-    /// <summary>Asked when something is wanted: whether this node is up to date.</summary>
+    /// <summary>The linearizable read that confirms that this node is up to date before it changes an alarm.</summary>
     private PendingRead? _confirmation;
 
-    /// <summary>Since when it is, and wants the same.</summary>
+    /// <summary>The tick since which the node has been up to date and the condition has persisted.</summary>
     private long? _since;
 
-    /// <summary>The least that the engine held since then, in bytes, and the revision it was at.</summary>
+    /// <summary>
+    /// The engine's lowest size, in bytes, while the condition has persisted, and its revision at that time.
+    /// </summary>
     private (long Bytes, long Revision) _least;
 
     private bool MayGiveBack => state.Applier.HasMaintenance || log.Snapshots.HoldsState;
@@ -54,7 +57,7 @@ internal sealed class SpaceAlarm(
             return;
         }
 
-        state.Worker.Wake(); // A reader may have let go of old rows: nobody else tells the engine.
+        state.Worker.Wake(); // Poll maintenance: the engine is not notified when a reader releases old rows.
         if (_since is null)
         {
             ConfirmFirst(now);
@@ -62,19 +65,20 @@ internal sealed class SpaceAlarm(
         }
         else if (wanted.IsRaised && (bytes < _least.Bytes || (MayGiveBack && _engine.Revision == _least.Revision)))
         {
-            (_since, _least) = (now, (bytes, _engine.Revision)); // The engine is still giving memory back.
+            (_since, _least) = (now, (bytes, _engine.Revision)); // The engine is still reclaiming memory.
         }
         else if (now - _since >= (wanted.IsRaised ? options.ElectionTicks
             : options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))
         {
-            _since = null; // Should the proposal come to nothing, all this begins again.
+            _since = null; // Start over, in case the proposal is lost.
             Propose(wanted, bytes);
         }
     }
 
     /// <summary>
-    /// This node's alarm if it has room; on the leader, also that of a former member and, if it has room, that of a
-    /// disconnected one, which raises it again if it must. An alarm in nobody's name is an operator's, and stays.
+    /// Returns the command that clears an obsolete alarm, or null. A node clears its own alarm once it has space. A
+    /// leader also clears that of a removed member and, if the leader has space, that of a disconnected member, which
+    /// can raise it again. An alarm without a node id is an operator's, and is never cleared here.
     /// </summary>
     private SetAlarm? Obsolete(RaftNode raft, bool hasRoom)
     {

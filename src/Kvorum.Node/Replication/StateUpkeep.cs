@@ -4,7 +4,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// What a node proposes by itself, as time passes, so that the state keeps its bounds. Replica's thread.
+/// Periodic maintenance that bounds the state's size: proposes compactions, early session expiries and space alarms.
+/// Used on the replica's thread.
 /// </summary>
 internal sealed class StateUpkeep(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
@@ -32,7 +33,7 @@ internal sealed class StateUpkeep(
             requests.Proposals.Add(new Compact(revision) { Identity = SenderOf(state.Machine) });
         }
 
-        // Any node may ask: the leader may have more memory.
+        // Any node may propose this expiry, because it may have less memory than the leader.
         var isShort = raft.Leader is not null && state.Machine.SessionBytes > options.Memory.SessionPressureBytes;
         if (_sessions.Tick(now, isShort, state.Applier.StateHash) is { } expire)
         {
@@ -45,7 +46,10 @@ internal sealed class StateUpkeep(
         SaveAppliedWithoutQuorum(now, raft);
     }
 
-    /// <summary>The survivor of a lost quorum keeps its state through a crash. An election writes nothing.</summary>
+    /// <summary>
+    /// Saves the applied index once the quorum is lost, so that this node can still serve its state after a crash. An
+    /// ordinary election does not trigger it.
+    /// </summary>
     private void SaveAppliedWithoutQuorum(long now, RaftNode raft)
     {
         _leaderSeenAt = raft.Leader is null ? _leaderSeenAt : now;

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Where the replica pins up its state for everybody else. The replica's thread updates, any thread reads.
+/// Publishes the node's status as immutable snapshots. The replica's thread updates it, and any thread may read it.
 /// </summary>
 internal sealed class StatusBoard
 {
@@ -16,10 +16,10 @@ internal sealed class StatusBoard
     private readonly LogRoom _room;
     private readonly ImpairmentJudge _judge;
     private readonly SharedMemory _memory;
-    private ulong[] _connected = []; // Replaced, never changed: whoever has it may read on.
+    private ulong[] _connected = []; // Copy-on-write, so readers need no lock.
     private readonly List<(Func<NodeStatus, bool> Condition, TaskCompletionSource Done)> _waiters = [];
     private Membership? _membership;
-    private MemberStatus[]? _members; // Of that membership; the same array as long as nothing in it changes.
+    private MemberStatus[]? _members; // The array is reused until a member's status changes.
     private ulong[] _removed = [];
     private NodeStatus _current;
 
@@ -40,7 +40,7 @@ internal sealed class StatusBoard
 
     public NodeStatus Current => Volatile.Read(ref _current);
 
-    /// <summary>For the next update. Replica's thread.</summary>
+    /// <summary>The value to publish in the next update. It is set on the replica's thread.</summary>
     public TimeSpan? OldestRevisionAge { private get; set; }
 
     public bool IsConnected(ulong peer) => Array.IndexOf(Volatile.Read(ref _connected), peer) >= 0;
@@ -106,7 +106,7 @@ internal sealed class StatusBoard
         Publish(_judge.Describe(status));
     }
 
-    /// <summary>The replica has not begun: its log is being mended, as <paramref name="reason"/> says.</summary>
+    /// <summary>Publishes the status during a log repair, whose progress <paramref name="reason"/> describes.</summary>
     public void UpdateMending(string reason, (ulong Term, ulong LastIndex) found)
     {
         if (Current.Mending != reason)
@@ -123,7 +123,7 @@ internal sealed class StatusBoard
         }
     }
 
-    /// <summary>The replica stopped; <paramref name="reason"/> is null when it was asked to.</summary>
+    /// <summary>Publishes the final status. <paramref name="reason"/> is null after a requested stop.</summary>
     public void Stop(string? reason) =>
         Publish(Current with
         {
@@ -199,7 +199,7 @@ internal sealed class StatusBoard
             };
             if (!isNew && members[i] != member)
             {
-                members = [.. members]; // Others read the one that was published.
+                members = [.. members]; // Copy the array, because other threads read the published one.
                 isNew = true;
             }
 

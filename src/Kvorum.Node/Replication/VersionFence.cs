@@ -20,7 +20,9 @@ internal sealed class VersionFence
     private readonly ITransport _transport;
     private readonly ILogger _logger;
 
-    /// <summary>Initial members not met yet; null unless this node is bootstrapping a new cluster.</summary>
+    /// <summary>
+    /// The initial members that have not connected yet; null unless this node is bootstrapping a new cluster.
+    /// </summary>
     private SortedSet<ulong>? _unmet;
     private int _bootstrapVersion;
     private int _target;
@@ -45,7 +47,9 @@ internal sealed class VersionFence
         FileFormat = (_machine.Engine as IFileEngine)?.FileFormat ?? 0,
     };
 
-    /// <summary>What a node announced at its last handshake; 0 if there was none.</summary>
+    /// <summary>
+    /// Returns the engine file format that a node announced in its last handshake; 0 if there was none.
+    /// </summary>
     public ulong FileFormatOf(ulong node)
     {
         lock (_lock)
@@ -65,8 +69,9 @@ internal sealed class VersionFence
 
     /// <summary>Why the peer's build is too old; null if it is not.</summary>
     /// <remarks>
-    /// A fenced node may lag, and not know that the version was raised. By then every directory that it remembers is
-    /// fenced, so an old build can only arrive with another one.
+    /// A lagging node may not know that the cluster version was raised. By then all incarnations that it knows are
+    /// fenced, so an old build can only connect with an unknown one. Those are therefore checked against this node's
+    /// own fence.
     /// </remarks>
     public string? Refusal(PeerHello hello)
     {
@@ -115,8 +120,8 @@ internal sealed class VersionFence
     }
 
     /// <summary>
-    /// Whether a message would take a peer past its fence. A node that connected before it became a member may have
-    /// been neither waited for nor refused.
+    /// Whether to drop a message that could give a peer data of a newer version than its fence. A node that connected
+    /// before it became a member may have escaped both the wait for all fences and the handshake check.
     /// </summary>
     public bool Withholds(Message message)
     {
@@ -147,7 +152,8 @@ internal sealed class VersionFence
 
     /// <summary>Advances both phases. Replica's thread.</summary>
     /// <param name="reachable">
-    /// The transport's peers. They include a joiner's contacts: it has no members until the leader knows its fence.
+    /// The transport's peers. For a joining node they include its contacts, because it receives no membership until the
+    /// leader knows its fence.
     /// </param>
     /// <returns>The command to propose, if any.</returns>
     public SetClusterVersion? Turn(RaftNode raft, ReadOnlySpan<ulong> reachable, long now)
@@ -188,8 +194,8 @@ internal sealed class VersionFence
     private static int SupportedIn(in PeerHello hello) => Math.Max(ClusterVersion.Initial, hello.Versions.Supported);
 
     /// <summary>
-    /// A new cluster starts at the highest version that all initial members support. A wiped member of an existing
-    /// cluster loses its vote when it meets a peer that remembers it.
+    /// Starts a new cluster at the highest version that all initial members support, once all have connected. A wiped
+    /// member of an existing cluster does not do so, because it loses its vote when a peer recognizes it.
     /// </summary>
     private void Bootstrap(ulong node, int supported)
     {
@@ -206,7 +212,7 @@ internal sealed class VersionFence
     {
         try
         {
-            // A directory that this start created has no older build to return to.
+            // Log nothing for a new directory, which has no older build to roll back to.
             if (_directory.RequireVersion(version) && !_directory.IsNew)
             {
                 Log.DirectoryFenced(_logger, version);
@@ -249,7 +255,7 @@ internal sealed class VersionFence
             }
         }
 
-        // Outside the lock, because a transport may deliver on the calling thread.
+        // Send outside the lock, because a transport may deliver on the calling thread.
         work?.ForEach(SendOrReset);
     }
 

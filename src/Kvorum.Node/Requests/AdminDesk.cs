@@ -3,16 +3,16 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The replica's side of changes of the members and of the leader: asks the leader, asks again while it is busy, and
-/// follows an accepted change until it is committed. Replica thread only.
+/// Coordinates membership changes and leadership transfers: submits each to the leader, retries while it is busy, and
+/// tracks an accepted change until it is committed. Used only on the replica's thread.
 /// </summary>
-/// <param name="lastRequestId">Where numbering goes on; differs from start to start.</param>
+/// <param name="lastRequestId">The id after which request ids start. It differs between restarts.</param>
 internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastRequestId)
 {
-    /// <summary>The most wishes that wait.</summary>
+    /// <summary>The most pending requests.</summary>
     public const int WishesMax = 64;
 
-    /// <summary>A busy leader is asked again after so many ticks.</summary>
+    /// <summary>The ticks to wait before retrying after the leader was busy.</summary>
     public const int AskAgainTicks = 10;
 
     private readonly List<PendingAdmin> _wishes = [];
@@ -35,7 +35,7 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
         }
     }
 
-    /// <summary>The next wish to ask the leader for; null when there is none, or no leader.</summary>
+    /// <summary>Returns the next request to submit; null if none is ready or no leader is known.</summary>
     public Input? Next(RaftNode raft, long now)
     {
         if (_wishes.Count == 0 || raft.Leader is not { } leader)
@@ -76,7 +76,7 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
         switch (outcome.Result)
         {
             case AdminResult.Accepted when wish.IsDryRun:
-                Finish(wish, wish.Plan! with { Refusal = null }); // Made when it was asked.
+                Finish(wish, wish.Plan! with { Refusal = null }); // Next set the plan.
                 break;
             case AdminResult.Accepted when wish.Change is null:
                 wish.HandedOverBy = wish.AskedOf;
@@ -97,10 +97,13 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
         }
     }
 
-    /// <summary>Something may still be on its way to the leader, also when its caller waits no more.</summary>
+    /// <summary>Whether a request may still be in flight to the leader, even if its caller has given up.</summary>
     public bool AwaitsLeader => _hasGivenUp || _wishes.Exists(wish => wish.RequestId != 0);
 
-    /// <summary>What was asked of a leader that is gone has an unknown fate; a new leader ends a hand-over.</summary>
+    /// <summary>
+    /// Completes pending transfers, and fails changes that the old leader did not respond to, since their outcome is
+    /// unknown.
+    /// </summary>
     public void OnLeaderChanged(NodeId? leader)
     {
         _hasGivenUp = false;
@@ -133,7 +136,7 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
         }
     }
 
-    /// <summary>Ends what is committed by now, or cannot be any more.</summary>
+    /// <summary>Completes the changes that are now committed, and fails those whose entry is gone.</summary>
     public void Check(RaftNode raft)
     {
         for (var i = _wishes.Count - 1; i >= 0; i--)
@@ -147,7 +150,7 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
             if (raft.IsRemoved && wish.Change is { Kind: MembershipChangeKind.Remove } change
                 && change.Node == raft.Node)
             {
-                Finish(wish, wish.Plan!); // It was asked, so it was planned.
+                Finish(wish, wish.Plan!); // Next set the plan.
             }
             else if (raft.CommitIndex < entry.Index || raft.CommittedMembership.IsJoint)
             {
@@ -174,7 +177,7 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
             _hasGivenUp |= wish.RequestId != 0 && (wish.Task.IsCompleted || wish.DeadlineTick <= tick);
             if (wish.Task.IsCompleted)
             {
-                _wishes.RemoveAt(i); // Its caller waits no more.
+                _wishes.RemoveAt(i); // The caller has cancelled.
             }
             else if (wish.DeadlineTick <= tick)
             {
@@ -197,10 +200,12 @@ internal sealed class AdminDesk(IExecutor executor, NodeNames names, ulong lastR
         Answer();
     }
 
-    /// <summary>Whether somebody is to be answered.</summary>
+    /// <summary>Whether any results are waiting to be delivered to callers.</summary>
     public bool HasSettled => _settled.Count > 0;
 
-    /// <summary>Answers the callers, once the node's status shows what they hear.</summary>
+    /// <summary>
+    /// Delivers the results to the callers. Call it after publishing the status, so that the status reflects them.
+    /// </summary>
     public void Answer()
     {
         foreach (var settlement in _settled)

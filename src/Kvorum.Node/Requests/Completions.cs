@@ -3,9 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Gathers finished waiters and hands them to the executor up to <see cref="BatchMax"/> at a time: one work item for
-/// many callers, and no caller's continuation ever runs on a replica's thread. Used by one thread; each component has
-/// its own.
+/// Completes callers' tasks on the executor, in batches of up to <see cref="BatchMax"/>. One work item thus serves many
+/// callers, and no continuation runs in a worker's turn. Not thread-safe: each component has its own instance.
 /// </summary>
 internal sealed class Completions(
     IExecutor executor, ReadableEngine engine, TimeProvider time, NodeMetrics metrics)
@@ -42,7 +41,7 @@ internal sealed class Completions(
         NextRead().Add(read, error);
     }
 
-    /// <summary>Hands over what was gathered.</summary>
+    /// <summary>Queues the collected completions on the executor.</summary>
     public void Flush()
     {
         _now = 0;
@@ -59,7 +58,7 @@ internal sealed class Completions(
         }
     }
 
-    /// <summary>All that is handed over together is done at one time: a clock for each would cost more.</summary>
+    /// <summary>Records a request's latency. To save time, the clock is read only once per flush.</summary>
     private void Record(DurationHistogram durations, long askedAt)
     {
         if (askedAt != 0)
@@ -128,7 +127,7 @@ internal sealed class Completions(
                 else
                 {
                     item.Waiter.TrySetException(item.Error);
-                    _ = item.Waiter.Task.Exception; // Nobody awaits the node's own proposals.
+                    _ = item.Waiter.Task.Exception; // Observe the exception: the node's own proposals are not awaited.
                 }
             }
         }
@@ -142,7 +141,8 @@ internal sealed class Completions(
             }
             catch (Exception e) when (e is IOException or EngineCorruptException)
             {
-                return result; // It says that rows are missing; the engine reports its own damage.
+                // The result already marks its rows as missing, and the engine reports its own corruption.
+                return result;
             }
         }
     }
@@ -172,7 +172,7 @@ internal sealed class Completions(
             for (var i = 0; i < _count; i++)
             {
                 var (read, error) = _items[i];
-                _items[i] = default; // An answer may be large: it lives as long as its caller needs it, not the batch.
+                _items[i] = default; // Do not let the batch keep a large response alive.
                 error ??= isCorrupt && !read.IsConfirmation ? new ClusterCorruptException() : null;
                 if (error is not null || view is null)
                 {
@@ -184,7 +184,7 @@ internal sealed class Completions(
                 {
                     read.TrySetResult(read.Query.Execute(view, engine.ResponseBytesMax));
                 }
-#pragma warning disable CA1031 // Whatever a query throws belongs to its caller; the other reads of the batch go on.
+#pragma warning disable CA1031 // A query's exception goes to its caller, and the other reads continue.
                 catch (Exception e)
 #pragma warning restore CA1031
                 {

@@ -3,15 +3,15 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>A caller that waits for its command: the task it awaits and when it gives up.</summary>
+/// <summary>A proposal's completion source and deadline.</summary>
 /// <remarks>
 /// Completed only through <see cref="Completions"/>, which runs continuations off the replica's threads, many per work
 /// item.
 /// </remarks>
-/// <param name="askedAt">A timestamp, to measure how long it takes; 0 for not at all.</param>
+/// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
 internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : TaskCompletionSource<CommandResult>
 {
-    /// <summary>The tick after which the caller is told that time is up.</summary>
+    /// <summary>The tick at which the proposal times out.</summary>
     public long DeadlineTick { get; } = deadlineTick;
 
     public long AskedAt { get; } = askedAt;
@@ -19,23 +19,28 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     /// <summary>The command, if it may be a retry whose first result was too large for its session to keep.</summary>
     public Command? Retryable { get; init; }
 
-    /// <summary>Null unless it is traced.</summary>
+    /// <summary>The times of the proposal's stages; null unless it is traced.</summary>
     public ProposalTimeline? Timeline { get; init; }
 
-    /// <summary>A renewal whose result can come from the leader, so that it outlasts an impairment.</summary>
+    /// <summary>
+    /// Whether this is a renewal whose result the leader can send directly, so that it need not fail when this node is
+    /// impaired.
+    /// </summary>
     public bool IsRelayed { get; set; }
 
     public bool IsDone => Task.IsCompleted;
 }
 
 /// <summary>A caller that waits for a linearizable read.</summary>
-/// <param name="askedAt">As of <see cref="PendingProposal"/>.</param>
+/// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
 internal sealed class PendingRead(RangeQuery query, long deadlineTick, long askedAt = 0)
     : TaskCompletionSource<RangeResult>
 {
     public RangeQuery Query { get; } = query;
 
-    /// <summary>Nothing is read by it: it only waits until this node is up to date. No alarm refuses it.</summary>
+    /// <summary>
+    /// Whether this read only waits until the node is up to date. Its result is unused, so alarms do not refuse it.
+    /// </summary>
     public bool IsConfirmation { get; private init; }
 
     public long AskedAt { get; } = askedAt;
@@ -47,8 +52,8 @@ internal sealed class PendingRead(RangeQuery query, long deadlineTick, long aske
 }
 
 /// <summary>A caller that waits for a change of the members or of the leader.</summary>
-/// <param name="change">Null: leadership is to be handed over.</param>
-/// <param name="to">To whom; null for the most advanced voter.</param>
+/// <param name="change">The membership change, or null for a leadership transfer.</param>
+/// <param name="to">The transfer's target, or null to let the leader choose.</param>
 internal sealed class PendingAdmin(MembershipChange? change, bool isDryRun, NodeId? to, long deadlineTick)
     : TaskCompletionSource<MemberChangePlan>
 {
@@ -60,7 +65,7 @@ internal sealed class PendingAdmin(MembershipChange? change, bool isDryRun, Node
 
     public long DeadlineTick { get; } = deadlineTick;
 
-    /// <summary>The request under way; 0 before it is asked and after it was answered.</summary>
+    /// <summary>The id of the request in flight; 0 before it is sent and after its response.</summary>
     public ulong RequestId { get; set; }
 
     /// <summary>The leader that was asked last.</summary>
@@ -69,20 +74,20 @@ internal sealed class PendingAdmin(MembershipChange? change, bool isDryRun, Node
     /// <summary>The first entry of the change, once it is appended.</summary>
     public EntryId? Entry { get; set; }
 
-    /// <summary>Handing over was accepted by this leader.</summary>
+    /// <summary>The leader that accepted the transfer.</summary>
     public NodeId? HandedOverBy { get; set; }
 
-    /// <summary>Not asked again before this tick.</summary>
+    /// <summary>The earliest tick for a retry.</summary>
     public long NotBefore { get; set; }
 
-    /// <summary>Why it was not granted yet.</summary>
+    /// <summary>The reason that the leader last gave for being busy.</summary>
     public string? LastReason { get; set; }
 
-    /// <summary>What the change comes to as far as this node knows.</summary>
+    /// <summary>The change's predicted result, based on this node's membership.</summary>
     public MemberChangePlan? Plan { get; set; }
 }
 
-/// <summary>Commands that travel together, encoded once; slices of shared chunks.</summary>
+/// <summary>A batch of encoded commands and their waiting callers. The commands are slices of shared buffers.</summary>
 internal sealed class ProposalBatch
 {
     public ReadOnlyMemory<byte>[] Commands = new ReadOnlyMemory<byte>[16];

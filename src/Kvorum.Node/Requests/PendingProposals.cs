@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Who waits for which log entry. The replica registers a batch before its entries can commit; the applier settles it:
-/// an entry of the same term is the caller's own, an entry of another term has taken its place (paper §5.3), so the
-/// command had no effect. Shared by those two threads.
+/// Maps log indexes to waiting callers. The replica registers a batch before its entries can be applied, and the
+/// applier completes it. If the applied entry has the expected term, it is the caller's. Otherwise the command was
+/// overwritten (paper §5.3) and had no effect. Shared by those two threads.
 /// </summary>
 internal sealed class PendingProposals
 {
@@ -16,9 +16,12 @@ internal sealed class PendingProposals
 
     public int Count { get; private set; }
 
-    /// <summary>The waiters' commands are entries from <paramref name="first"/> on.</summary>
+    /// <summary>
+    /// Registers callers whose commands are the consecutive entries from <paramref name="first"/> on.
+    /// </summary>
     /// <returns>
-    /// False when those indexes were settled already (a late answer of the leader): the outcome is unknown.
+    /// False if the first index is already applied, because the leader's response was late. The outcome is then
+    /// unknown.
     /// </returns>
     public bool TryRegister(EntryId first, ReadOnlySpan<PendingProposal> waiters)
     {
@@ -36,7 +39,8 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// Settles the waiters of applied entries; <paramref name="results"/> goes with <paramref name="entries"/>.
+    /// Completes the callers of applied entries. <paramref name="results"/> has one item for each of
+    /// <paramref name="entries"/>.
     /// </summary>
     public void Settle(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, Completions completions)
     {
@@ -55,7 +59,8 @@ internal sealed class PendingProposals
     }
 
     /// <summary>
-    /// A snapshot jumped over everything up to <paramref name="index"/>: nobody can tell what became of it.
+    /// Fails the callers up to <paramref name="index"/> with an unknown outcome, because a snapshot skipped their
+    /// entries.
     /// </summary>
     public void SettleUnknown(LogIndex index, Completions completions)
     {
@@ -71,7 +76,9 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>The waiter of an entry, which is then no longer settled here; null if there is none.</summary>
+    /// <summary>
+    /// Removes and returns an entry's waiter, which the caller must then complete; null if there is none.
+    /// </summary>
     public PendingProposal? Take(EntryId entry)
     {
         lock (_lock)
@@ -80,7 +87,7 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>Tells waiters whose time is up that their outcome is unknown.</summary>
+    /// <summary>Fails the waiters whose deadline has passed with an unknown outcome.</summary>
     public void Expire(long tick, Completions completions)
     {
         lock (_lock)
@@ -100,7 +107,7 @@ internal sealed class PendingProposals
         }
     }
 
-    /// <summary>The replica stops: every outcome is unknown.</summary>
+    /// <summary>Fails all waiters with an unknown outcome, because the replica is stopping.</summary>
     public void FailAll(string why, Completions completions)
     {
         lock (_lock)
@@ -161,7 +168,7 @@ internal sealed class PendingProposals
                 var index = first.Index.Plus((ulong)_settled);
                 if (index > to || index < from)
                 {
-                    // Entries are settled in order, so a batch behind the range cannot exist.
+                    // The entry is not applied yet. It cannot precede the range, since entries are applied in order.
                     return;
                 }
 

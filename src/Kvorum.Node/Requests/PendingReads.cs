@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Reads on their way: asked (waiting for a quorum to confirm the leader), then confirmed at an index (waiting until
-/// this node has applied it). The replica asks and confirms, the applier releases. Shared by those two threads.
+/// Holds linearizable reads through two stages: waiting for a read index, and then waiting until this node has applied
+/// it. Shared by the replica, which drives the first stage, and the applier, which ends the second.
 /// </summary>
 internal sealed class PendingReads
 {
@@ -34,7 +34,7 @@ internal sealed class PendingReads
         }
     }
 
-    /// <summary>Takes back the reads of a request that was refused, to be asked again.</summary>
+    /// <summary>Removes and returns the reads of a refused request, so that they can be retried.</summary>
     public PendingRead[] TakeRefused(ulong requestId)
     {
         lock (_lock)
@@ -65,7 +65,9 @@ internal sealed class PendingReads
         }
     }
 
-    /// <summary>Everything up to <paramref name="applied"/> is visible to new engine views.</summary>
+    /// <summary>
+    /// Runs the reads whose index is at most <paramref name="applied"/>, which must be visible to new engine views.
+    /// </summary>
     public void Applied(LogIndex applied, Completions completions)
     {
         lock (_lock)
@@ -149,7 +151,7 @@ internal sealed class PendingReads
         }
     }
 
-    /// <returns>Whether nobody of the group waits any more.</returns>
+    /// <returns>Whether all of these reads have completed or expired.</returns>
     private static bool ExpireAll(PendingRead[] reads, long tick, Completions completions, KvorumException? reason)
     {
         var waiting = 0;

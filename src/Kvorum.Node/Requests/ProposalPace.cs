@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Keeps a node's large writes out of the log until the links can carry them. Nothing overtakes an entry, so a renewal
-/// would wait for every large write that was admitted before it. Replica thread only.
+/// Keeps a node's large writes out of the log until the links can carry them. Entries are replicated in order, so a
+/// lease renewal would otherwise wait for every large write before it. Used only on the replica's thread.
 /// </summary>
 internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
 {
@@ -17,7 +17,9 @@ internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
     /// <summary>This node's entries that have yet to cross a link from the leader, in bytes.</summary>
     public long AppendedBytes { get; private set; }
 
-    /// <param name="forwardedBytes">Large batches that were sent to the leader and are not answered.</param>
+    /// <param name="forwardedBytes">
+    /// The bytes of large batches that were forwarded to the leader and await its response.
+    /// </param>
     public bool IsFull(long forwardedBytes) => AppendedBytes + forwardedBytes >= _link.Bytes;
 
     public void OnTick(long now)
@@ -34,7 +36,10 @@ internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
         OnSent(_sent);
     }
 
-    /// <summary>The leader answered a batch that left behind <paramref name="bytesAhead"/>, its own included.</summary>
+    /// <summary>
+    /// Adjusts the window when the leader responds to a batch. <paramref name="bytesAhead"/> is the amount in flight
+    /// when it was sent, including the batch.
+    /// </summary>
     public void OnAnswered(long sentAt, long bytesAhead) => _link.Sample((ulong)sentAt, bytesAhead, (ulong)Now);
 
     /// <param name="sent">See <see cref="RaftNode.SentIndex"/>.</param>
@@ -47,7 +52,7 @@ internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
         }
     }
 
-    /// <summary>The leader changed, so the entries may never be sent.</summary>
+    /// <summary>Stops tracking all entries after a change of leader, since they may never be sent.</summary>
     public void Clear()
     {
         _appended.Clear();

@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// The part of <see cref="Proposals"/> that carries commands from any thread to the replica, and bounds those that are
 /// not in the log yet. Commands are encoded into shared chunks, so a waiting proposal costs no buffer of its own.
 /// </summary>
-/// <param name="inbox">Closing it closes this queue.</param>
+/// <param name="inbox">The replica's inbox. Once it is closed, this queue also refuses commands.</param>
 internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long bytesMax)
 {
     private const int ChunkBytes = 64 * 1024;
@@ -18,7 +18,7 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
     private int _callersHeld;
     private long _bytesHeld;
 
-    /// <summary>Proposals that have no place in the log yet.</summary>
+    /// <summary>The number of proposals that are not in the log yet.</summary>
     public int Count
     {
         get
@@ -68,7 +68,7 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
         }
     }
 
-    /// <summary>A drained batch, or part of it, left the replica's hold: its places are free again.</summary>
+    /// <summary>Stops counting drained commands against the limits.</summary>
     public void Release(int callers, long bytes)
     {
         lock (_lock)
@@ -78,7 +78,9 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
         }
     }
 
-    /// <summary>The replica holds a command of its own, or commands that the leader gave back.</summary>
+    /// <summary>
+    /// Counts commands against the limits that bypass the queue: the node's own, and those that the leader refused.
+    /// </summary>
     public void Hold(long bytes, int callers = 1)
     {
         lock (_lock)
@@ -97,7 +99,7 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
 
         if (_chunkUsed + size > _chunk.Length)
         {
-            // The full chunk lives on in the slices that were handed out.
+            // Existing slices keep the old chunk alive.
             _chunk = new byte[Math.Min(ChunkBytes, Math.Max(2 * _chunk.Length, 4 * Math.Max(size, 1024)))];
             _chunkUsed = 0;
         }

@@ -10,7 +10,7 @@ internal sealed class ProposalTimer
 {
     private readonly List<Flight> _flights = [];
 
-    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    /// <summary>Updates the timelines after a Raft step, before its effects are carried out.</summary>
     /// <param name="proposed">The batch, if the input is a proposal.</param>
     public void Stepped(RaftNode raft, Input input, Effects effects, ProposalBatch? proposed)
     {
@@ -64,7 +64,7 @@ internal sealed class ProposalTimer
         {
             if (_waiter.IsDone || (_entry is null && IsRefused(effects.Forwarded)))
             {
-                return false; // A refused command may be proposed again, as a new flight.
+                return false; // If a refused command is proposed again, it is tracked anew.
             }
 
             if (_entry is not { } entry)
@@ -96,7 +96,9 @@ internal sealed class ProposalTimer
             return false;
         }
 
-        /// <summary>Takes the leader's response to this command, if it is among these.</summary>
+        /// <summary>
+        /// Returns whether one of the responses refuses this command. If one accepts it, records its log index.
+        /// </summary>
         private bool IsRefused(IReadOnlyList<ForwardOutcome> responses)
         {
             for (var i = 0; i < responses.Count; i++)
@@ -127,7 +129,7 @@ internal sealed class ProposalTimer
         {
             if (_timeline.Acknowledgements.All(known => known.Node != follower))
             {
-                // A new list, because a caller that has given up may be reading the old one.
+                // Copy the list, because a caller that has given up may be reading the old one.
                 _timeline.Acknowledgements = [.. _timeline.Acknowledgements, (follower, _timeline.Now)];
             }
         }

@@ -4,11 +4,12 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Every command whose caller waits, from <see cref="Submit"/> to <see cref="Settle"/>: holds batches while no leader
-/// is known, and follows forwarded ones until they are log entries. Replica thread only, unless stated otherwise.
+/// Tracks every proposal from <see cref="Submit"/> to <see cref="Settle"/>. It queues batches while no leader is known,
+/// and tracks forwarded ones until they are log entries. Used only on the replica's thread, unless stated otherwise.
 /// </summary>
 /// <param name="lastRequestId">
-/// Where numbering goes on; differs from start to start, so that a late answer to an earlier process is nobody's.
+/// The id after which request ids start. It differs between restarts, so that a late response to an earlier process
+/// matches no request.
 /// </param>
 internal sealed class Proposals(
     ReplicaInbox inbox, Func<Completions> newCompletions, NodeMetrics metrics, int callersMax, long bytesMax,
@@ -30,19 +31,27 @@ internal sealed class Proposals(
     private bool _hasGivenUp;
     private int _pauseTicks;
 
-    /// <summary>How many batches at the head of the queue were refused for a transfer; all wait for a moment.</summary>
+    /// <summary>
+    /// The number of batches at the head of the queue that were refused during a leadership transfer. While it is above
+    /// 0, nothing is proposed.
+    /// </summary>
     private int _deferred;
 
-    /// <summary>A large batch found no room in this turn: small ones, such as lease renewals, overtake it.</summary>
+    /// <summary>
+    /// Whether a large batch was just refused, so that only small ones, such as lease renewals, are proposed.
+    /// </summary>
     private bool _isLargeRefused;
 
-    /// <summary>Large batches wait for the links; small ones overtake them too.</summary>
+    /// <summary>Whether large batches are throttled until the links have capacity. Small ones overtake them.</summary>
     private bool _isPaced;
 
-    /// <summary>Until a command has come with a timeline, steps are not observed.</summary>
+    /// <summary>Whether any command has had a timeline. Until then, steps are not timed.</summary>
     private volatile bool _isTimed;
 
-    /// <summary>Any thread; wake the replica afterwards. Cancelling the result ends the wait.</summary>
+    /// <summary>
+    /// Queues a command from any thread. The caller must then wake the replica, and can stop waiting by cancelling the
+    /// result.
+    /// </summary>
     /// <exception cref="KvorumException">The queue is full, or the node has stopped.</exception>
     public PendingProposal Submit(
         Command command, long deadlineTick, long askedAt = 0, bool mayRereadRows = true,
@@ -87,14 +96,16 @@ internal sealed class Proposals(
         }
     }
 
-    /// <summary>Applier thread: a snapshot has replaced the entries up to an index.</summary>
+    /// <summary>
+    /// Fails the callers whose entries a snapshot skipped, with an unknown outcome. Runs on the applier's thread.
+    /// </summary>
     public void SettleUnknown(LogIndex index)
     {
         _pending.SettleUnknown(index, _applierCompletions);
         _applierCompletions.Flush();
     }
 
-    /// <summary>Once per turn.</summary>
+    /// <summary>Drains the submitted commands and splits them into batches. Called once per turn.</summary>
     public void TakeSubmitted()
     {
         _isLargeRefused = _pauseTicks > 0;
@@ -122,7 +133,7 @@ internal sealed class Proposals(
         _held.AddLast(first == 0 ? batch : Slice(batch, first, batch.Count - first));
     }
 
-    /// <summary>A command of the node's own, for which nobody waits.</summary>
+    /// <summary>Queues a command that the node itself proposes, which has no waiting caller.</summary>
     public void Add(Command command)
     {
         var bytes = new byte[CommandCodec.Size(command)];
@@ -146,7 +157,7 @@ internal sealed class Proposals(
             ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
             : head.Value;
 
-        // More would overflow the transport's queue, and the outcome of a dropped batch is unknown.
+        // Limit the forwarded bytes: the transport's queue would overflow, and a dropped batch has an unknown outcome.
         if (_current is null || ForwardedBytes > 3 * batchBytesMax)
         {
             return null;
@@ -155,7 +166,7 @@ internal sealed class Proposals(
         return new Propose(_current.Commands.AsMemory(0, _current.Count), ++_lastRequestId);
     }
 
-    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    /// <summary>Updates throttling and timelines after a Raft step, before its effects are carried out.</summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
         if (_pace.AppendedBytes > 0 || input is Propose)
@@ -169,19 +180,22 @@ internal sealed class Proposals(
         }
     }
 
-    /// <summary>Something may still be on its way to the leader, also when its caller waits no more.</summary>
+    /// <summary>Whether a batch may still be in flight to the leader, even if its callers have given up.</summary>
     public bool AwaitsLeader => _forwarded.Count > 0 || _hasGivenUp;
 
-    /// <summary>What the batch that <see cref="Next"/> gave takes, in bytes.</summary>
+    /// <summary>The size of the batch that <see cref="Next"/> returned, in bytes.</summary>
     public long NextBytes => _current?.Bytes ?? 0;
 
     private long ForwardedBytes => _forwarded.Sum(static batch => batch.Bytes);
 
-    /// <summary>Small batches are not paced, so they do not count: a steady flow would starve the large ones.</summary>
+    /// <summary>
+    /// The bytes of large forwarded batches. Small ones are excluded: they are not throttled, so a steady flow would
+    /// starve the large ones.
+    /// </summary>
     private long LargeForwardedBytes =>
         _forwarded.Sum(static batch => IsSmall(batch.Bytes, batch.Waiters.Length) ? 0 : batch.Bytes);
 
-    /// <summary>The batch that <see cref="Next"/> gave is not proposed; its callers hear why.</summary>
+    /// <summary>Fails the batch that <see cref="Next"/> returned, without proposing it.</summary>
     public void RefuseNext(KvorumException reason)
     {
         Invariant.Holds(_current is not null, "Only a batch that was asked for is refused.");
@@ -202,7 +216,9 @@ internal sealed class Proposals(
         Pace(first, _current.Count, _current.Bytes);
     }
 
-    /// <returns>False: stop proposing for now; a batch that was not taken keeps its place.</returns>
+    /// <returns>
+    /// False if the caller should stop proposing for now. A refused batch keeps its position in the queue.
+    /// </returns>
     public bool OnProposed(Propose propose, ProposeOutcome outcome)
     {
         Invariant.Holds(_current is not null, "Only a proposed batch has an outcome.");
@@ -212,7 +228,8 @@ internal sealed class Proposals(
                 _queue.Release(_current.Count, _current.Bytes);
                 break;
             case ProposeResult.Forwarded:
-                // Its places stay taken until the leader answers: one that does not must not be sent more and more.
+                // The batch counts against the limits until the leader responds, which bounds the data sent to a silent
+                // leader.
                 _forwarded.Add(new ForwardedBatch(propose.RequestId, _current)
                 {
                     SentAt = _pace.Now,
@@ -231,7 +248,7 @@ internal sealed class Proposals(
         return true;
     }
 
-    /// <summary>The leader answered for a forwarded batch, or for a part of a large one.</summary>
+    /// <summary>Handles the leader's response to a forwarded batch, or to a part of a large one.</summary>
     public void OnForwarded(ForwardOutcome outcome)
     {
         var at = _forwarded.FindIndex(batch => batch.RequestId == outcome.RequestId);
@@ -243,7 +260,7 @@ internal sealed class Proposals(
         var batch = _forwarded[at];
         if (batch.IsAnswered(outcome.Offset))
         {
-            return; // A repeated answer.
+            return; // The response is a duplicate.
         }
 
         var part = batch.Waiters.AsSpan(outcome.Offset, outcome.Count);
@@ -259,7 +276,7 @@ internal sealed class Proposals(
         }
         else if (!IsSmall(batch.Bytes, batch.Waiters.Length))
         {
-            // The leader may be short of memory. It never takes what it has refused, so this may be sent again.
+            // The leader may be short of memory. It never appends a request that it has refused, so a retry is safe.
             var again = Slice(batch.Sent, outcome.Offset, outcome.Count);
             _queue.Hold(again.Bytes, again.Count);
             _held.AddFirst(again);
@@ -277,11 +294,14 @@ internal sealed class Proposals(
         }
     }
 
-    /// <summary>The leader is handing over, and will still say what it did with the batches on their way.</summary>
+    /// <summary>
+    /// Keeps waiting for the batches in flight during a leadership transfer, because the old leader will still respond
+    /// to them.
+    /// </summary>
     public void OnHandOver(long untilTick) => _forwarded.ForEach(batch => batch.AwaitedUntil ??= untilTick);
 
     /// <summary>
-    /// Batches on their way to a leader that is gone have an unknown fate: their callers hear so at once.
+    /// Fails the batches in flight to the old leader with an unknown outcome, unless it is transferring leadership.
     /// </summary>
     public void OnLeaderChanged()
     {
@@ -291,7 +311,7 @@ internal sealed class Proposals(
         _pace.Clear();
     }
 
-    /// <summary>This node is impaired: callers that would give up before it recovers hear so now.</summary>
+    /// <summary>Fails the proposals that would time out before this impaired node recovers.</summary>
     public void Refuse(long untilTick, Impairment impairment)
     {
         var unknown = new OutcomeUnknownException(
@@ -308,7 +328,7 @@ internal sealed class Proposals(
         _completions.Flush();
     }
 
-    /// <summary>Tells callers whose time is up.</summary>
+    /// <summary>Fails the proposals whose deadline has passed. Called once per tick.</summary>
     public void Expire(long tick)
     {
         Volatile.Write(ref metrics.ProposalsPending, _queue.Count + _pending.Count);
@@ -363,7 +383,8 @@ internal sealed class Proposals(
     }
 
     /// <summary>
-    /// Held commands were never proposed: when their time is up they are taken out and surely had no effect.
+    /// Removes and fails the queued commands whose deadline has passed. They were never appended, so they certainly had
+    /// no effect.
     /// </summary>
     private void ExpireHeld(long tick, KvorumException? reason = null)
     {
@@ -400,7 +421,9 @@ internal sealed class Proposals(
 
     private static bool IsSmall(long bytes, int commands) => bytes <= commands * (long)Propose.SmallCommandBytes;
 
-    /// <summary>Holds a refused batch again, ahead of newer ones, until the next tick or leader.</summary>
+    /// <summary>
+    /// Requeues a refused batch ahead of newer ones, and pauses until the next tick or change of leader.
+    /// </summary>
     private void Defer(ProposalBatch batch)
     {
         var next = _held.First;
@@ -474,7 +497,7 @@ internal sealed class Proposals(
         return slice;
     }
 
-    /// <summary>A batch on its way to the leader, which answers for it in one part or several.</summary>
+    /// <summary>A batch in flight to the leader, which may respond to it in several parts.</summary>
     private sealed class ForwardedBatch(ulong requestId, ProposalBatch sent)
     {
         private readonly bool[] _isAnswered = new bool[sent.Count];
@@ -493,7 +516,7 @@ internal sealed class Proposals(
 
         public int Answered { get; private set; }
 
-        /// <summary>The tick until which a leader that handed over may still respond.</summary>
+        /// <summary>The tick until which to wait for the old leader's response after a leadership transfer.</summary>
         public long? AwaitedUntil { get; set; }
 
         public bool IsAnswered(int offset) => _isAnswered[offset];

@@ -3,12 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The replica's side of linearizable reads: gathers them into one barrier per turn and asks again when a barrier was
-/// refused.
-/// Replica thread only.
+/// Coordinates linearizable reads: batches them into one read index request per turn, and retries if it is refused.
+/// Used only on the replica's thread.
 /// </summary>
 /// <param name="lastRequestId">
-/// Where numbering goes on; differs from start to start, so that a late answer to an earlier process is nobody's.
+/// The id after which request ids start. It differs between restarts, so that a late response to an earlier process
+/// matches no request.
 /// </param>
 internal sealed class ReadDesk(PendingReads pending, Completions completions, NodeMetrics metrics, ulong lastRequestId)
 {
@@ -16,12 +16,14 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
     private ulong _lastRequestId = lastRequestId;
     private bool _isWaitingForTick;
 
-    /// <summary>Reads that wait, in whatever stage.</summary>
+    /// <summary>The number of pending reads in all stages.</summary>
     public int Count => _held.Count + pending.Count;
 
     public void Add(List<PendingRead> reads) => _held.AddRange(reads);
 
-    /// <summary>A barrier for everything held; null when there is nothing, or nobody to confirm it.</summary>
+    /// <summary>
+    /// Returns one barrier for all queued reads; null if there are none, no leader is known, or a retry must wait.
+    /// </summary>
     public ReadBarrier? Next(bool hasLeader)
     {
         if (_held.Count == 0 || !hasLeader || _isWaitingForTick)
@@ -29,14 +31,14 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
             return null;
         }
 
-        // A fresh number for each attempt: a late confirmation never counts for a retry (thesis §6.4).
+        // Each attempt gets a new id, so that a late confirmation never counts for a retry (thesis §6.4).
         var barrier = new ReadBarrier(++_lastRequestId);
         pending.Asked(barrier.RequestId, _held.ToArray());
         _held.Clear();
         return barrier;
     }
 
-    /// <summary>A barrier nobody waits for: it makes the leader ask its peers.</summary>
+    /// <summary>Returns a barrier without reads, which only makes the leader run a confirmation round.</summary>
     public ReadBarrier Probe() => new(++_lastRequestId);
 
     public void OnOutcome(ReadOutcome outcome)
@@ -50,7 +52,7 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
 
         _held.AddRange(pending.TakeRefused(outcome.RequestId));
 
-        // Asking again at once would spin while the leader hands over.
+        // An immediate retry would spin during a leadership transfer.
         _isWaitingForTick = true;
     }
 
@@ -61,7 +63,7 @@ internal sealed class ReadDesk(PendingReads pending, Completions completions, No
         completions.Flush();
     }
 
-    /// <param name="reason">Null for a timeout.</param>
+    /// <param name="reason">The error to fail the reads with; null for a timeout.</param>
     public void Expire(long tick, KvorumException? reason = null)
     {
         _isWaitingForTick = false;

@@ -7,11 +7,15 @@ namespace Kvorum.Node;
 /// the caller may renew it, so the leader proposes it, applies it and sends back the result. Renewing twice does no
 /// harm, so a renewal that this node has already proposed may be relayed as well. Thread-safe.
 /// </summary>
-/// <param name="lastRequestId">Differs from start to start, so that a late response is nobody's.</param>
+/// <param name="lastRequestId">
+/// The id after which request ids start. It differs between restarts, so that a late response matches no request.
+/// </param>
 internal sealed class RenewalRelay(
     ITransport transport, Completions completions, NodeOptions options, ulong lastRequestId)
 {
-    /// <summary>The bytes of the renewals that wait, each counted with <see cref="RenewalOverheadBytes"/>.</summary>
+    /// <summary>
+    /// The size limit of all pending renewals, including <see cref="RenewalOverheadBytes"/> for each.
+    /// </summary>
     private const long BytesMax = 8 * 1024 * 1024;
 
     private const int RenewalOverheadBytes = 256;
@@ -23,8 +27,10 @@ internal sealed class RenewalRelay(
     private long _bytes;
     private bool _isClosed;
 
-    /// <param name="isProposed">The waiter also waits for an entry, and is relayed only if the node lags.</param>
-    /// <returns>False if there is no room, or the node has stopped.</returns>
+    /// <param name="isProposed">
+    /// Whether the renewal was also proposed normally. It is then relayed only if the node lags.
+    /// </param>
+    /// <returns>False if the queue is full or the node has stopped.</returns>
     public bool TryAdd(LeaseRenew command, PendingProposal waiter, bool isProposed)
     {
         var renewal = new Renewal(command, waiter, isProposed, CommandCodec.Size(command) + RenewalOverheadBytes);
@@ -41,7 +47,10 @@ internal sealed class RenewalRelay(
         }
     }
 
-    /// <summary>Sends what is due, again after a change of leader or a silence. Replica thread.</summary>
+    /// <summary>
+    /// Sends the renewals that are due, and resends them after a change of leader or a timeout. Runs on the replica's
+    /// thread.
+    /// </summary>
     public void Tick(long now, ulong? leader, bool isLagging)
     {
         List<byte[]>? frames = null;
@@ -133,7 +142,7 @@ internal sealed class RenewalRelay(
     {
         public ulong RequestId { get; set; }
 
-        /// <summary>Zero until it is sent.</summary>
+        /// <summary>The leader that the renewal was last sent to; 0 until it is sent.</summary>
         public ulong SentTo { get; set; }
 
         public long SentAt { get; set; }

@@ -3,12 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The border between callers on any thread and the replica: all that waits for its next turn, except
-/// <see cref="Proposals"/>. What does not fit is refused to the caller, or dropped where the protocol retransmits.
+/// The thread-safe queue of work for the replica's next turn, apart from <see cref="Proposals"/>. When it is full,
+/// client requests are refused and peer messages are dropped.
 /// </summary>
 internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
 {
-    /// <summary>The most messages of peers waiting; more are dropped as a network would.</summary>
+    /// <summary>The most queued peer messages. Further ones are dropped, which Raft treats as network loss.</summary>
     public const int MessagesMax = 65_536;
 
     /// <summary>Commands and messages up to this size still fit when large ones have filled the inbox.</summary>
@@ -42,7 +42,7 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>Queues a wish to change the members or the leader.</summary>
+    /// <summary>Queues a membership change or leadership transfer.</summary>
     public void Add(PendingAdmin wish)
     {
         lock (_lock)
@@ -57,12 +57,13 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>Takes the wishes that wait.</summary>
+    /// <summary>Removes and returns the queued membership changes and leadership transfers.</summary>
     public List<PendingAdmin> DrainAdmins()
     {
         if (_admins.Count == 0)
         {
-            return _noAdmins; // Who adds one wakes the replica after that, for another turn.
+            // No lock is needed: a thread that adds a request then wakes the replica for another turn.
+            return _noAdmins;
         }
 
         lock (_lock)
@@ -82,7 +83,7 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>Queues a peer's message, or drops it when too many wait or nobody will take it any more.</summary>
+    /// <summary>Queues a peer's message, or drops it if the inbox is full or closed.</summary>
     public void AddMessage(Input input, int bytes)
     {
         lock (_lock)
@@ -99,10 +100,15 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>Needs no wake: it only postpones timeouts, and the replica reads its inputs before each tick.</summary>
+    /// <summary>
+    /// Queues a <see cref="ReceiveProgress"/>. The replica need not be woken, since this only postpones timeouts and
+    /// inputs are read before each tick.
+    /// </summary>
     public void AddProgress(ulong peer) => AddMessage(new ReceiveProgress(new NodeId(peer)), bytes: 0);
 
-    /// <summary>Takes everything that waits; the lists given are emptied and become the inbox's next ones.</summary>
+    /// <summary>
+    /// Takes all queued inputs and reads by swapping lists. The lists passed in are cleared and reused.
+    /// </summary>
     public void Drain(ref List<Input> inputs, ref List<PendingRead> reads)
     {
         inputs.Clear();
@@ -118,8 +124,8 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
     }
 
     /// <summary>
-    /// How many drained reads still wait, for a leader, a quorum or the state machine. Replica's thread, which alone
-    /// changes that number.
+    /// Sets the number of drained reads that are still pending, which count against the limit. Only the replica's
+    /// thread may call it.
     /// </summary>
     public void HoldReads(int reads)
     {
@@ -134,7 +140,7 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>From now on callers hear that the node has stopped.</summary>
+    /// <summary>Closes the inbox, so that further requests fail with <see cref="NodeStoppedException"/>.</summary>
     public void Close(string because)
     {
         lock (_lock)

@@ -5,7 +5,7 @@ public enum Impairment
 {
     None = 0,
 
-    /// <summary>The disk has no room for more log entries.</summary>
+    /// <summary>The disk has no space for more log entries.</summary>
     DiskFull = 1,
 
     /// <summary>A sync of the log does not return.</summary>

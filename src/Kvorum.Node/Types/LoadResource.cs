@@ -1,6 +1,8 @@
 namespace Kvorum.Node;
 
-/// <summary>What a request waits for or is refused for. The names are metric labels and appear in the manual.</summary>
+/// <summary>
+/// The resource whose shortage delays or refuses a request. The names are metric labels and appear in the manual.
+/// </summary>
 internal enum LoadResource
 {
     /// <summary>Any other bounded queue, such as that of reads or of membership changes.</summary>

@@ -1,12 +1,12 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// A histogram of durations with fixed bounds, in the shape Prometheus expects; each bucket is counted in equal parts,
-/// from which quantiles are made. Thread-safe.
+/// A histogram of durations with fixed buckets, as Prometheus expects. Each bucket has equal sub-buckets, from which
+/// quantiles are estimated. Thread-safe.
 /// </summary>
 public sealed class DurationHistogram
 {
-    /// <summary>Parts of a bucket: a quantile is exact to an eighth of its bucket.</summary>
+    /// <summary>The number of sub-buckets, which makes a quantile accurate to an eighth of its bucket.</summary>
     private const int PartsPerBucket = 8;
 
     private readonly long[] _parts = new long[(BoundsMicroseconds.Length + 1) * PartsPerBucket];
@@ -35,7 +35,7 @@ public sealed class DurationHistogram
 
     public long SumMicroseconds => Volatile.Read(ref _sumMicroseconds);
 
-    /// <summary>All counts as of now, to tell later what came since.</summary>
+    /// <summary>Returns a snapshot of the counts, for comparison with a later one.</summary>
     public DurationCounts Take()
     {
         var parts = new long[_parts.Length];
@@ -74,7 +74,7 @@ public sealed class DurationHistogram
     }
 }
 
-/// <summary>What a histogram had counted at one moment.</summary>
+/// <summary>A snapshot of a histogram's counts.</summary>
 public sealed class DurationCounts
 {
     private readonly long[] _parts;
@@ -82,8 +82,8 @@ public sealed class DurationCounts
     internal DurationCounts(long[] parts) => _parts = parts;
 
     /// <summary>
-    /// The durations in microseconds that so many thousandths (rising) of those counted since an earlier moment did not
-    /// pass; null when nothing was counted.
+    /// Returns quantiles, in microseconds, of the durations recorded since an earlier snapshot; null if there were
+    /// none. The quantiles are given in thousandths, in ascending order.
     /// </summary>
     public long[]? QuantilesSince(DurationCounts before, params ReadOnlySpan<int> thousandths)
     {
@@ -123,12 +123,10 @@ public sealed class NodeMetrics
     /// <summary>Duration of one write-and-sync of the log.</summary>
     public DurationHistogram Sync { get; } = new();
 
-    /// <summary>
-    /// From a caller's proposal on this node until its command was applied here; of those that were.
-    /// </summary>
+    /// <summary>The latency of applied writes, from the proposal on this node until it was applied here.</summary>
     public DurationHistogram Writes { get; } = new();
 
-    /// <summary>From a caller's linearizable read on this node until it could run.</summary>
+    /// <summary>The time that linearizable reads on this node waited before they could run.</summary>
     public DurationHistogram Reads { get; } = new();
 
     /// <summary>Duration of applying one batch.</summary>
@@ -150,10 +148,10 @@ public sealed class NodeMetrics
     public long SnapshotsInstalled;
     public long FramesDropped;
 
-    /// <summary>Watchers there are now.</summary>
+    /// <summary>The current number of watchers.</summary>
     public long Watchers;
 
-    /// <summary>Proposals of this node that were not answered yet, at most a tick ago.</summary>
+    /// <summary>The number of this node's proposals that await a result, updated every tick.</summary>
     public long ProposalsPending;
 
     private (ulong Node, DurationHistogram Times)[] _roundTrips = [];
@@ -161,7 +159,7 @@ public sealed class NodeMetrics
     private readonly Lock _recentLock = new();
     private readonly long[] _leaderMoves = new long[4];
 
-    /// <summary>How long a heartbeat and its answer take, by peer; measured while this node leads.</summary>
+    /// <summary>The heartbeat round-trip times per peer, measured while this node is the leader.</summary>
     public IReadOnlyList<(ulong Node, DurationHistogram Times)> RoundTrips => Volatile.Read(ref _roundTrips);
 
     /// <summary>The shorter of the last two round trips to a peer; null when none was measured.</summary>
@@ -173,7 +171,9 @@ public sealed class NodeMetrics
         }
     }
 
-    /// <summary>Leadership transfers that this node began by itself for a reason.</summary>
+    /// <summary>
+    /// Returns the number of automatic leadership transfers that this node started for the given reason.
+    /// </summary>
     public long LeaderMovesFor(LeaderMoveReason reason) => Volatile.Read(ref _leaderMoves[(int)reason]);
 
     internal void CountLeaderMove(LeaderMoveReason reason) => Interlocked.Increment(ref _leaderMoves[(int)reason]);

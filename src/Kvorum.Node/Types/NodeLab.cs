@@ -2,14 +2,12 @@ using Kvorum.Storage;
 
 namespace Kvorum.Node;
 
-/// <summary>
-/// What a lab does to a node from within, so that people see how it takes a bad disk. An ordinary node has none.
-/// </summary>
+/// <summary>Hooks that inject disk faults into a node, for demonstrations. A production node has none.</summary>
 public sealed class NodeLab
 {
     /// <summary>
-    /// Called before each sync of one of the node's files, on the thread that syncs; may block, as a slow disk does.
-    /// Returns why the sync fails, upon which the node stops by itself; null to let it happen.
+    /// Called on the syncing thread before each file sync, and may block to simulate a slow disk. It returns null to
+    /// let the sync proceed, or a reason to fail it, which stops the node.
     /// </summary>
     public required Func<string?> BeforeSync { get; init; }
 
@@ -17,7 +15,7 @@ public sealed class NodeLab
     public Func<bool>? IsDiskFull { get; init; }
 }
 
-/// <summary>A disk whose syncs a lab holds up or lets fail.</summary>
+/// <summary>A disk wrapper that injects the faults of a <see cref="NodeLab"/>.</summary>
 internal sealed class LabDisk(IDisk disk, NodeLab lab) : IDisk
 {
     public IDiskFile Open(string path, bool create) => new LabFile(disk.Open(path, create), lab);

@@ -4,19 +4,25 @@ using System.Numerics;
 
 namespace Kvorum.Node;
 
-/// <summary>What both ends of a peer connection say first; the layout is in docs/formats.md.</summary>
+/// <summary>
+/// The handshake message that each end of a peer connection sends first. The layout is in docs/formats.md.
+/// </summary>
 /// <param name="ClusterId">Must be equal on both ends.</param>
-/// <param name="Node">The speaker.</param>
-/// <param name="To">Whom it believes to speak to.</param>
-/// <param name="Incarnation">Of the speaker's data directory.</param>
-/// <param name="RememberedIncarnation">The listener's as the speaker first met it; 0 when never met.</param>
+/// <param name="Node">The sender's id.</param>
+/// <param name="To">The id that the sender expects the receiver to have.</param>
+/// <param name="Incarnation">The id of the sender's data directory.</param>
+/// <param name="RememberedIncarnation">
+/// The incarnation that the sender has recorded for the receiver; 0 if it has none.
+/// </param>
 public readonly record struct PeerHello(
     ulong ClusterId, ulong Node, ulong To, ulong Incarnation, ulong RememberedIncarnation)
 {
     /// <summary>Encoded size in bytes, magic and version included.</summary>
     public const int Bytes = 76;
 
-    /// <summary>The version this node speaks, and no other: 1 knew no promises and was never released.</summary>
+    /// <summary>
+    /// The only supported handshake version. Version 1 lacked <see cref="Promise"/> and was never released.
+    /// </summary>
     public const ushort Version = 2;
 
     private const int VersionOffset = 4;
@@ -32,16 +38,22 @@ public readonly record struct PeerHello(
     private const int ChecksumOffset = 72;
 
     /// <summary>
-    /// What the speaker knows to be durable in the listener's directory <see cref="RememberedIncarnation"/>.
+    /// The term and log index that the sender knows to be durable in the receiver's
+    /// <see cref="RememberedIncarnation"/>.
     /// </summary>
     public PeerPromise Promise { get; init; }
 
-    /// <summary>Not part of <see cref="Encode"/>: a transport carries it beside the hello.</summary>
+    /// <summary>
+    /// The sender's cluster versions. <see cref="Encode"/> omits them, so a transport must carry them separately.
+    /// </summary>
     public PeerVersions Versions { get; init; }
 
     private static ReadOnlySpan<byte> Magic => "KVPH"u8;
 
-    /// <summary>Magic and version: enough to tell a stranger, who may send less than a whole hello and wait.</summary>
+    /// <summary>
+    /// The size of the magic and version. That suffices to detect a client of another protocol, which may send less
+    /// than a full hello and then wait.
+    /// </summary>
     public const int BeginningBytes = 6;
 
     /// <summary>Writes exactly <see cref="Bytes"/> bytes.</summary>
@@ -61,9 +73,7 @@ public readonly record struct PeerHello(
         BinaryPrimitives.WriteUInt32LittleEndian(output[ChecksumOffset..], Checksum(output[..ChecksumOffset]));
     }
 
-    /// <summary>
-    /// Reads a hello. False with a reason when it is not one, or of a version this node does not speak.
-    /// </summary>
+    /// <summary>Decodes a hello. Returns false with a reason if it is invalid or has an unsupported version.</summary>
     public static bool TryDecode(
         ReadOnlySpan<byte> input, out PeerHello hello, [NotNullWhen(false)] out string? error)
     {

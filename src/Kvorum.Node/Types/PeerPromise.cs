@@ -1,17 +1,20 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// What a directory once showed to be durable: whoever comes back with less was put back from an older copy, or lost
-/// what its disk had called written.
+/// The term and log index that a node has shown to be durable. If it restarts with less, its data directory was
+/// restored from an older copy or its disk lost synced data.
 /// </summary>
-/// <param name="Term">It voted, refused a vote, campaigned or led in this term: never again in an older one.</param>
+/// <param name="Term">
+/// A term in which the node voted, refused a vote, campaigned or led. Its term must never be lower.
+/// </param>
 /// <param name="AcknowledgedTerm">The term of the leader to which it last acknowledged entries; 0 for none.</param>
 /// <param name="AcknowledgedIndex">
-/// How far. While its own term is not above <paramref name="AcknowledgedTerm"/>, its log reaches at least here.
+/// The last index that the node acknowledged. Its log must reach this index unless its term is above
+/// <paramref name="AcknowledgedTerm"/>.
 /// </param>
 public readonly record struct PeerPromise(ulong Term, ulong AcknowledgedTerm, ulong AcknowledgedIndex)
 {
-    /// <summary>Whether a directory that was found with this term and log end has lost something.</summary>
+    /// <summary>Whether a node that recovered this term and last index has lost durable data.</summary>
     internal bool IsBroken(ulong term, ulong lastIndex) =>
         Term > term || (AcknowledgedTerm >= term && AcknowledgedIndex > lastIndex);
 }

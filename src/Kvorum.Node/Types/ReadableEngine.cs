@@ -3,24 +3,26 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The engine as readers see it. A stopping node disposes its engine while confirmed reads may still wait for a thread;
-/// they must hear that the node stopped, whatever a disposed engine would show them.
+/// Guards readers' access to the engine. A stopping node disposes its engine while confirmed reads may still be queued,
+/// and those must fail instead of reading a disposed engine.
 /// </summary>
 internal sealed class ReadableEngine(IEngine engine)
 {
     private readonly Lock _loading = new();
     private int _isClosed;
 
-    /// <summary>Rises before and after the state is replaced in a way that blocks readers: odd in between.</summary>
+    /// <summary>
+    /// A sequence counter, as in a seqlock: it is odd while the state is being replaced and readers are blocked.
+    /// </summary>
     private int _generation;
 
-    /// <summary>An alarm says that the nodes differ: what is read may be wrong.</summary>
+    /// <summary>Returns whether the CORRUPT alarm is raised, in which case reads may be wrong.</summary>
     public Func<bool> IsCorrupt { get; init; } = static () => false;
 
     /// <summary>The memory that the rows of one response may take.</summary>
     public long ResponseBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Called before the engine is disposed: no view opened from then on is given out.</summary>
+    /// <summary>Prevents new views from being opened. Call it before the engine is disposed.</summary>
     public void Close() => Interlocked.Exchange(ref _isClosed, 1);
 
     /// <summary>Replaces the state. Applier's thread.</summary>
@@ -49,7 +51,8 @@ internal sealed class ReadableEngine(IEngine engine)
         {
             Interlocked.Increment(ref _generation);
             var isReplaced = replace();
-            Interlocked.Increment(ref _generation); // Not after a failure: the node stops, and has no state to show.
+            // After an exception the counter stays odd, because the node stops without a valid state.
+            Interlocked.Increment(ref _generation);
             return isReplaced;
         }
     }
@@ -57,7 +60,7 @@ internal sealed class ReadableEngine(IEngine engine)
     /// <summary>Opening a view would block until a snapshot is loaded.</summary>
     public bool IsLoading => int.IsOddInteger(Volatile.Read(ref _generation));
 
-    /// <summary>For callers that come in thousands, and must not block a thread each.</summary>
+    /// <summary>Throws while a snapshot is loading, so that thousands of requests do not each block a thread.</summary>
     public void ThrowIfLoading()
     {
         if (IsLoading)
@@ -66,7 +69,7 @@ internal sealed class ReadableEngine(IEngine engine)
         }
     }
 
-    /// <summary>A view of this moment; null when the engine is closed.</summary>
+    /// <summary>Opens a view of the current state; null if the engine is closed.</summary>
     public IEngineView? TryOpenView()
     {
         var generation = Volatile.Read(ref _generation);
@@ -85,7 +88,7 @@ internal sealed class ReadableEngine(IEngine engine)
 
     private IEngineView? OpenUnlessClosed()
     {
-        // First the view, then the question: a view of a disposed engine is never given out.
+        // Check the closed flag after opening the view, so that a view of a disposed engine is never returned.
         IEngineView view;
         try
         {

@@ -4,23 +4,24 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Sees everything a replica decides and applies, on the thread that does it; must not change anything, keep what it is
-/// given, or throw. For the simulator's invariants: a live node has none, at the cost of one comparison per step.
+/// Observes a replica for the simulator's invariant checks. Methods run on the thread that does the work, and must not
+/// modify or retain their arguments, or throw. In production there is no observer, which costs one null check per step.
 /// </summary>
 internal abstract class ReplicaObserver
 {
-    /// <summary>The replica recovered and takes its first input next.</summary>
+    /// <summary>Called after recovery, before the replica's first input.</summary>
     public abstract void Started(RaftNode raft, KvMachine machine, RecoveredState recovered);
 
     /// <summary>
-    /// All writes up to <paramref name="last"/> are durable; none of the messages that waited for it has left.
+    /// Called when all writes up to <paramref name="last"/> are durable, before the messages that waited for them are
+    /// sent.
     /// </summary>
     public abstract void Synced(WriteId last);
 
-    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    /// <summary>Called after a Raft step, before its effects are carried out.</summary>
     public abstract void Stepped(RaftNode raft, Input input, Effects effects);
 
-    /// <summary>A batch was applied and published; no caller has been answered yet.</summary>
+    /// <summary>Called after a batch is applied and published, before its callers are completed.</summary>
     public abstract void Applied(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash);
 
     /// <summary>A snapshot from the leader replaced the state.</summary>

@@ -1,6 +1,6 @@
 namespace Kvorum.Node;
 
-/// <summary>The newest durations of something, in microseconds. Samples not taken yet count as zero.</summary>
+/// <summary>A sliding window of durations, in microseconds. Samples not taken yet count as zero.</summary>
 internal sealed class SampleWindow(int size)
 {
     private readonly long[] _samples = new long[size];
@@ -12,7 +12,7 @@ internal sealed class SampleWindow(int size)
 
     public long Median => Ranked(size / 2);
 
-    /// <summary>The highest but one, so that a single outlier does not count.</summary>
+    /// <summary>The second-highest sample, which ignores a single outlier.</summary>
     public long High => Ranked(size - 2);
 
     public void Add(long microseconds)

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// A placeholder for the event of an append that no synced watcher wants. The event holds the whole list, so a watcher
-/// that needs it later loads it from the store, on its own thread.
+/// A placeholder for the event of an append that no synced watcher needs. The real event would contain the key's entire
+/// list, so a watcher that needs it later loads it from the store, on its own thread.
 /// </summary>
 internal static class DeferredEvent
 {
@@ -20,7 +20,7 @@ internal static class DeferredEvent
         new KeyValue(row.Key.ToArray(), BitConverter.GetBytes(row.ValueLength), 0, row.Header.Mod.Main, NoVersion, 0),
         IsDelete: false);
 
-    /// <summary>The size of any event as its watcher receives it.</summary>
+    /// <summary>Returns an event's size as delivered, which for a placeholder is its size after loading.</summary>
     public static int LoadedBytes(KeyEvent change) =>
         change.Bytes + (change.Row.Version == NoVersion ? BitConverter.ToInt32(change.Row.Value) - sizeof(int) : 0);
 

@@ -11,7 +11,9 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 {
     private readonly int _blockEvents = 2 * (int)Math.Sqrt(eventsMax);
 
-    /// <summary>Null before <see cref="_first"/>, and only there. A block begins at index 0.</summary>
+    /// <summary>
+    /// The events. Exactly the slots before <see cref="_first"/> are null, and blocks are aligned to index 0.
+    /// </summary>
     private readonly List<KeyEvent?> _events = [];
 
     /// <summary>For each complete block, the offsets of its events in key order; null until needed.</summary>
@@ -20,13 +22,13 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private int _first;
     private long _bytes;
 
-    /// <summary>Bytes of all events that had to go so far.</summary>
+    /// <summary>The total size of all evicted events.</summary>
     public long BytesDropped { get; private set; }
 
-    /// <summary>Every event from this revision on is here.</summary>
+    /// <summary>The revision from which the buffer has every event.</summary>
     public long FirstRevision { get; private set; } = 1;
 
-    /// <summary>How often an event was looked at, by which tests bound the work.</summary>
+    /// <summary>The number of event accesses, which tests use to check the cost of a search.</summary>
     internal long Lookups { get; private set; }
 
     private int Count => _events.Count - _first;
@@ -81,7 +83,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             _events[_first++] = null;
             _bytes -= oldest.Bytes;
             BytesDropped += oldest.Bytes;
-            FirstRevision = oldest.Revision + 1; // The rest of its revision is of no use any more.
+            FirstRevision = oldest.Revision + 1; // The evicted event's revision is now incomplete.
         }
 
         if (_first > Count && _first >= _blockEvents)
@@ -93,7 +95,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
         }
     }
 
-    /// <summary>Forgets everything; the next event is of <paramref name="revision"/> or later.</summary>
+    /// <summary>Clears the buffer. The next event must have <paramref name="revision"/> or a later one.</summary>
     public void Reset(long revision)
     {
         _events.Clear();
@@ -106,7 +108,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private KeyEvent At(int index)
     {
         Lookups++;
-        return _events[index]!; // See _events.
+        return _events[index]!; // Slots from _first on are never null.
     }
 
     private int[] Sort(int block)

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The results of the latest history scans. A scan may pass many changes of other keys, and after a failover many
-/// watchers of one range resume at once: they share a scan. Thread-safe.
+/// Caches the latest history scans, so that watchers of the same range share them. A scan may have to skip many changes
+/// of other keys, and after a failover many watchers resume at once. Thread-safe.
 /// </summary>
 internal sealed class HistoryCache(long bytesMax)
 {
@@ -12,7 +12,7 @@ internal sealed class HistoryCache(long bytesMax)
 
     private readonly Lock _lock = new();
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The cached scans, oldest first.</summary>
     private readonly List<Scan> _scans = [];
 
     private long _bytes;

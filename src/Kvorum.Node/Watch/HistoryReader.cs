@@ -2,7 +2,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Reads from the store what watchers have missed. Any thread; one read per watcher at a time.</summary>
+/// <summary>
+/// Reads the events that watchers have missed from the store. Thread-safe, but allows only one read per watcher at a
+/// time.
+/// </summary>
 internal sealed class HistoryReader(ReadableEngine readable, long cacheBytesMax)
 {
     private readonly Lock _largeRead = new();
@@ -26,7 +29,10 @@ internal sealed class HistoryReader(ReadableEngine readable, long cacheBytesMax)
         return found;
     }
 
-    /// <summary>Many watchers may need the same large revision at once: they read it one at a time.</summary>
+    /// <summary>
+    /// Reads a watcher's next events. Large revisions are read one at a time, since many watchers may need the same one
+    /// at once.
+    /// </summary>
     private HistoryResult? Query(Watcher watcher, IEngineView view, int bytesMax)
     {
         var options = watcher.Options;

@@ -4,25 +4,27 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Hands what the state machine wrote to those who watch. The applier puts new events in, a worker of its own finds who
-/// wants them, the watchers' owners take them.
+/// Delivers the state machine's changes to watchers. The applier publishes events, a dedicated worker routes them to
+/// the matching watchers, and each watcher's owner takes them.
 /// </summary>
 /// <remarks>
-/// There is one list of recent events for all. A watcher that keeps up has a short queue into which the worker puts
-/// references; one that is new, or whose queue was full, is not in the index: it takes what it lacks from the recent
-/// events, or from the store while they do not reach back so far, and joins without a gap when it has them all. So a
-/// slow one costs the others nothing, and memory does not grow with what it has missed. While nobody watches, no event
-/// is made.
+/// All watchers share one buffer of recent events. A synced watcher is in the index and has a short queue, which the
+/// worker fills. A new watcher, or one whose queue overflowed, is unsynced: it catches up from the buffer or, for older
+/// events, from the store, and then joins the index without a gap. So a slow watcher neither delays others nor
+/// accumulates memory. Without watchers, no events are created.
 /// </remarks>
 internal sealed class WatchHub
 {
-    /// <summary>A reference in a queue that doubles when it is full.</summary>
+    /// <summary>The memory per queued event: one reference, in an array that may be half empty.</summary>
     private const int QueueSlotBytes = 16;
 
     /// <summary>An empty queue up to this capacity is kept for the watcher's next events.</summary>
     private const int KeptQueueSlotsMax = 16;
 
-    /// <summary>The applier takes it only to begin or stop keeping events, and as backpressure.</summary>
+    /// <summary>
+    /// Guards the watchers and the recent events. The applier takes it only to start, stop or reset buffering, and for
+    /// backpressure.
+    /// </summary>
     private readonly Lock _lock = new();
 
     /// <summary>Guards the handover of published events to the worker. Taken after <see cref="_lock"/>.</summary>
@@ -40,7 +42,9 @@ internal sealed class WatchHub
     /// <summary>Watchers whose queues were empty before this turn.</summary>
     private readonly List<Watcher> _woken = [];
 
-    /// <summary>Watchers that have all there is, and wait until events are kept.</summary>
+    /// <summary>
+    /// Watchers that have caught up from the store and wait for the applier to start buffering events.
+    /// </summary>
     private readonly List<Watcher> _waiting = [];
 
     private readonly List<KeyEvent> _staged = [];
@@ -66,13 +70,13 @@ internal sealed class WatchHub
         _history = new HistoryReader(readable, bytesMax / 4);
     }
 
-    /// <summary>Events that wait for one watcher before it has to look for them itself.</summary>
+    /// <summary>The most events queued for one watcher before it becomes unsynced and must catch up.</summary>
     public int QueuedEventsMax { get; init; } = WatchLimits.QueuedEventsMax;
 
-    /// <summary>Wakes the applier, which begins to keep events when somebody watches.</summary>
+    /// <summary>Wakes the applier, so that it starts buffering events for the first watcher.</summary>
     public Action WakeApplier { get; set; } = static () => { };
 
-    /// <summary>Where the number of watchers is told.</summary>
+    /// <summary>The metrics that receive the number of watchers.</summary>
     public NodeMetrics Metrics { get; init; } = new();
 
     /// <summary>The events of this batch should be published before more are made. Applier thread.</summary>
@@ -81,7 +85,10 @@ internal sealed class WatchHub
     /// <summary>One command has written more than a watcher can be sent.</summary>
     private bool IsOverflowing => _stagedBytes - _bytesMax > _readable.ResponseBytesMax;
 
-    /// <summary>Between two batches: is somebody interested in the next one? Applier thread.</summary>
+    /// <summary>
+    /// Starts or stops buffering, and returns whether the next batch must create events. The applier calls it between
+    /// batches.
+    /// </summary>
     public bool BeginBatch(long revision)
     {
         if (_isKeeping == (Volatile.Read(ref _watchers) > 0))
@@ -115,7 +122,9 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>A row was written; nobody hears of it before it is published. Applier thread.</summary>
+    /// <summary>
+    /// Stages the event for a written row until its batch is published. Runs on the applier's thread.
+    /// </summary>
     public void Written(in Row row)
     {
         if (!IsOverflowing)
@@ -125,7 +134,9 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>All that was written is visible to readers now. Applier thread.</summary>
+    /// <summary>
+    /// Passes the staged events to the worker, once their writes are visible to readers. Runs on the applier's thread.
+    /// </summary>
     public void Publish(long revision)
     {
         if (IsOverflowing)
@@ -145,7 +156,7 @@ internal sealed class WatchHub
 
         if (isWorkerBehind)
         {
-            Turn(); // Backpressure.
+            Turn(); // Apply backpressure by routing the events on this thread.
         }
 
         _staged.Clear();
@@ -153,7 +164,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// The state was replaced by a snapshot's: what lies between is in the store only. Applier thread.
+    /// Makes all watchers catch up from the store, because events were skipped, as when a snapshot replaces the state.
+    /// Runs on the applier's thread.
     /// </summary>
     public void Restored(long revision)
     {
@@ -175,7 +187,9 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>Gives the published events to those who want them. Worker thread.</summary>
+    /// <summary>
+    /// Routes the published events to the matching watchers. It normally runs on the watch worker's thread.
+    /// </summary>
     public void Turn()
     {
         lock (_lock)
@@ -199,12 +213,12 @@ internal sealed class WatchHub
             _matching.Clear();
             _matchedRevision = revision;
             SweepQueues();
-            _woken.ForEach(static watcher => watcher.Tell()); // Last, because their owners need this lock.
+            _woken.ForEach(static watcher => watcher.Tell()); // Notify last, because the owners need this lock.
             _woken.Clear();
         }
     }
 
-    /// <summary>Begins a watcher; its owner hears when there is something for it.</summary>
+    /// <summary>Creates a watcher, which calls <paramref name="onReady"/> when it may have events to take.</summary>
     public Watcher Add(WatchOptions options, Action<Watcher> onReady)
     {
         var applied = _engine.Revision;
@@ -299,7 +313,7 @@ internal sealed class WatchHub
                 return default;
             }
 
-            // What it begins with may be among the recent events still; that it is compacted counts all the same.
+            // A compacted start revision cancels the watch, even if its events are still buffered.
             if (!watcher.HasTaken && watcher.Next < _engine.CompactedRevision)
             {
                 return new WatchProgress(0, IsCurrent: false, _engine.CompactedRevision);
@@ -356,8 +370,7 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// All that the watcher lacks is among the recent events, or still to come. When it has taken them it is given new
-    /// ones.
+    /// Catches a watcher up from the buffer of recent events, and marks it as synced once it has them all.
     /// </summary>
     private WatchProgress TakeRecent(Watcher watcher, List<KeyEvent> events)
     {
@@ -414,7 +427,7 @@ internal sealed class WatchHub
             watcher.Taken = found.CompleteTo;
             if (_isKeeping || found.CompleteTo < view.Revision)
             {
-                watcher.Tell(); // There is more, or it joins the others.
+                watcher.Tell(); // The next call reads more events or makes the watcher synced.
             }
             else if (!watcher.IsClosed)
             {
@@ -455,8 +468,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// An event that is no more among the recent ones is held by the queues of slow watchers alone: they let go of it,
-    /// so that all queues together hold at most twice what the recent events may weigh.
+    /// Drops the queues of slow watchers that still reference events evicted from the buffer. That limits the events in
+    /// all queues to twice the buffer's size.
     /// </summary>
     private void SweepQueues()
     {
@@ -478,7 +491,7 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// What waits for it is dropped: it looks for that itself, from the first revision it has not taken on.
+    /// Makes a watcher unsynced and drops its queue. It then catches up from the first revision that it has not taken.
     /// </summary>
     private void FallBehind(Watcher watcher)
     {

@@ -29,18 +29,19 @@ public sealed class Watcher : IDisposable
     /// <summary>Arbitrary state for the watcher's creator.</summary>
     public object? Owner { get; set; }
 
-    /// <summary>Every event below this revision was handed over, or is queued. Under the hub's lock.</summary>
+    /// <summary>Every event below this revision has been delivered or queued. Guarded by the hub's lock.</summary>
     internal long Next { get; set; }
 
     /// <summary>
-    /// Every event up to this revision was handed over when the watcher last fell behind or looked for them itself.
+    /// The revision up to which all events had been delivered when the watcher last became unsynced or read to catch
+    /// up.
     /// </summary>
     internal long Taken { get; set; }
 
-    /// <summary>Its owner has been here before.</summary>
+    /// <summary>Whether <see cref="Take"/> has been called before.</summary>
     internal bool HasTaken { get; set; }
 
-    /// <summary>It is in the hub's index, and new events are put into its queue.</summary>
+    /// <summary>Whether the watcher is in the hub's index, so that new events are put into its queue.</summary>
     internal bool IsSynced { get; set; }
 
     /// <summary>Orders the watchers of one start key in the index.</summary>
@@ -66,11 +67,15 @@ public sealed class Watcher : IDisposable
     /// <summary>Ends the watch. Thread-safe.</summary>
     public void Dispose() => _hub.Remove(this);
 
-    /// <summary>Does this event concern it? Its range is known to fit.</summary>
+    /// <summary>
+    /// Whether the event passes the watcher's revision and type filters. Its key must already be known to match.
+    /// </summary>
     internal bool Wants(KeyEvent happened) =>
         happened.Revision >= Next && !(happened.IsDelete ? Options.SkipsDeletes : Options.SkipsPuts);
 
-    /// <summary>Tells its owner, once until it is taken from. Under the hub's lock.</summary>
+    /// <summary>
+    /// Notifies the owner, at most once until the next <see cref="Take"/>. Call it under the hub's lock.
+    /// </summary>
     internal void Tell()
     {
         if (!IsReady && !IsClosed)

@@ -14,7 +14,7 @@ internal sealed class WatcherIndex
 
     private ulong _added;
 
-    /// <summary>Tree nodes visited so far, by which tests bound the work.</summary>
+    /// <summary>The number of tree nodes visited, which tests use to check the cost of operations.</summary>
     internal long Steps { get; private set; }
 
     public void Add(Watcher watcher)
@@ -47,7 +47,7 @@ internal sealed class WatcherIndex
         }
     }
 
-    /// <summary>Gathers the watchers whose key or range this key is.</summary>
+    /// <summary>Collects the watchers whose key or range matches this key.</summary>
     public void Find(ReadOnlySpan<byte> key, List<Watcher> found)
     {
         lock (_lock)
@@ -56,7 +56,10 @@ internal sealed class WatcherIndex
         }
     }
 
-    /// <summary>The same without a search if a key is written repeatedly. Valid until the next call.</summary>
+    /// <summary>
+    /// Returns the watchers of a key, and skips the search if the key is the same as last time. The list is valid until
+    /// the next call.
+    /// </summary>
     public List<Watcher> FindCached(byte[] key)
     {
         lock (_lock)
@@ -101,7 +104,7 @@ internal sealed class WatcherIndex
         }
     }
 
-    /// <summary>The intervals ordered before a start and a number, and the others.</summary>
+    /// <summary>Splits the tree into the intervals ordered before (start, number) and the rest.</summary>
     private (Interval? Before, Interval? After) Split(Interval? tree, ReadOnlySpan<byte> start, ulong number)
     {
         if (tree is null)
@@ -143,7 +146,7 @@ internal sealed class WatcherIndex
             _isUnbounded = watcher.Options.RangeEnd.Span is [0];
             _end = _includesEnd ? watcher.Options.Key : watcher.Options.RangeEnd;
 
-            // A hash stands in for the random priority, so that a simulation repeats.
+            // Use a hash instead of a random priority, so that simulations are deterministic.
             const ulong GoldenRatio = 0x9E3779B97F4A7C15;
             var mixed = unchecked(watcher.IndexNumber * GoldenRatio);
             Priority = unchecked((mixed ^ (mixed >> 32)) * GoldenRatio);
