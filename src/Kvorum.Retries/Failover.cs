@@ -1,55 +1,64 @@
 namespace Kvorum.Client;
 
-/// <summary>How one attempt at one endpoint ended, as far as failover cares.</summary>
+/// <summary>The outcome of one attempt at one endpoint.</summary>
 public enum AttemptOutcome
 {
-    /// <summary>An answer that no other endpoint would give better.</summary>
+    /// <summary>The endpoint gave a final response, so there is no reason to try another.</summary>
     Answered = 0,
 
-    /// <summary>Nothing was changed for sure: refused, no leader, overloaded, no connection.</summary>
+    /// <summary>
+    /// The request certainly had no effect: it was refused, or there was no leader, capacity or connection.
+    /// </summary>
     NoEffect = 1,
 
-    /// <summary>It was sent and its fate was not told: a timeout, a broken connection, an unknown outcome.</summary>
+    /// <summary>
+    /// The request was sent and may have taken effect, for example before a timeout or a broken connection.
+    /// </summary>
     Unknown = 2,
 }
 
 /// <summary>What a client does next.</summary>
 public enum FailoverAction
 {
-    /// <summary>Ask <see cref="FailoverStep.Endpoint"/>, for at most <see cref="FailoverStep.Limit"/>.</summary>
+    /// <summary>
+    /// Send the request to <see cref="FailoverStep.Endpoint"/>, with the timeout <see cref="FailoverStep.Limit"/>.
+    /// </summary>
     Ask = 0,
 
-    /// <summary>Wait <see cref="FailoverStep.Limit"/>, then ask what comes next.</summary>
+    /// <summary>Wait for <see cref="FailoverStep.Limit"/>, then call <see cref="Failover.Next"/> again.</summary>
     Pause = 1,
 
-    /// <summary>Give up: surely nothing was changed.</summary>
+    /// <summary>Give up: the request certainly had no effect.</summary>
     Unavailable = 2,
 
     /// <summary>Give up: the write may or may not be applied.</summary>
     OutcomeUnknown = 3,
 }
 
-/// <summary>One decision.</summary>
+/// <summary>A client's next action, with its endpoint and time limit.</summary>
 public readonly record struct FailoverStep(FailoverAction Action, int Endpoint, TimeSpan Limit);
 
 /// <summary>
-/// Decides which endpoint a request asks next, for how long, and what may be said when time is over. Pure: the caller
-/// owns clock and network, so that the simulator runs the very same decisions.
+/// The retry policy of one request: which endpoint to try next, for how long, and which error to report after the
+/// timeout. It uses neither clock nor network, so the simulator can run the same code.
 /// </summary>
 /// <remarks>
-/// Endpoint after endpoint, round after round, with a pause between rounds while a leader is being elected. A hung
-/// endpoint gets its share of the time that is left, never all of it. A retried write must carry the same session
-/// stamp (idempotency key), so that it takes effect once.
+/// Endpoints are tried round-robin, with a pause between rounds to allow for an election. Each attempt gets a share of
+/// the remaining time, so one hung endpoint cannot block the others. A retried write must carry the same session stamp
+/// (idempotency key), so that it takes effect once.
 /// </remarks>
 public sealed class Failover
 {
-    /// <summary>Between two rounds over all endpoints.</summary>
+    /// <summary>The pause between two rounds over all endpoints.</summary>
     public static readonly TimeSpan RoundPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>No attempt is shorter than this.</summary>
+    /// <summary>The minimum timeout of an attempt.</summary>
     public static readonly TimeSpan AttemptMin = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Five round trips of 300 ms: TCP, TLS, the request, forwarding to the leader, replication.</summary>
+    /// <summary>
+    /// The time that one attempt needs on a distant cluster. It covers five round trips of 300 ms: TCP, TLS, the
+    /// request, forwarding and replication.
+    /// </summary>
     public static readonly TimeSpan DistantAttempt = TimeSpan.FromMilliseconds(1600);
 
     private readonly int _endpoints;
@@ -59,8 +68,8 @@ public sealed class Failover
     private bool _isPaused = true;
     private bool _mayBeApplied;
 
-    /// <param name="endpoints">How many there are, 1 or more.</param>
-    /// <param name="timeout">For the whole request.</param>
+    /// <param name="endpoints">The number of endpoints, at least 1.</param>
+    /// <param name="timeout">The timeout of the entire request, including retries.</param>
     /// <param name="first">The endpoint to ask first; the others follow in order.</param>
     public Failover(int endpoints, TimeSpan timeout, int first = 0)
     {
@@ -71,10 +80,10 @@ public sealed class Failover
         _first = first;
     }
 
-    /// <summary>A write was sent and nobody said that it had no effect.</summary>
+    /// <summary>Whether any attempt of a write ended with an unknown outcome.</summary>
     public bool MayBeApplied => _mayBeApplied;
 
-    /// <summary>What to do now, <paramref name="elapsed"/> after the request began.</summary>
+    /// <summary>Returns the next action, given the time since the request began.</summary>
     public FailoverStep Next(TimeSpan elapsed)
     {
         if (_asked > 0 && _asked % _endpoints == 0 && !_isPaused)
@@ -106,7 +115,7 @@ public sealed class Failover
             FailoverAction.Ask, (_first + place) % _endpoints, share > AttemptMin ? share : AttemptMin);
     }
 
-    /// <summary>Tells how the attempt just made ended.</summary>
+    /// <summary>Records the outcome of the last attempt.</summary>
     public void Ended(AttemptOutcome outcome, bool isWrite) =>
         _mayBeApplied |= isWrite && outcome == AttemptOutcome.Unknown;
 }

@@ -5,22 +5,22 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Who this directory belongs to and whom it knows. Written once durably, changed only by atomic replacement.
+/// The node that owns a data directory, and the peers that it knows. It is stored durably and replaced atomically.
 /// </summary>
 /// <param name="Incarnation">
-/// Drawn when the directory was made; a node that comes with another one has lost its memory.
+/// The directory's random id. If a node's incarnation changes, its peers know that it has lost data.
 /// </param>
 /// <param name="MayVote">
-/// False once the node learnt that this directory replaced another one of the same node, or lost what was durable. It
-/// votes again only when a membership names <paramref name="Incarnation"/>.
+/// False once the node has learned that its directory was replaced or lost durable data. It then votes only when a
+/// membership records <paramref name="Incarnation"/>.
 /// </param>
-/// <param name="Peers">The incarnation of each peer as first met; 0 when never met. Sorted by id.</param>
+/// <param name="Peers">The recorded incarnation of each peer, or 0 if it never connected. Sorted by id.</param>
 public sealed record NodeIdentity(
     ulong ClusterId, NodeId Node, ulong Incarnation, bool MayVote, IReadOnlyList<PeerIdentity> Peers);
 
 /// <summary>A peer as this directory knows it.</summary>
 /// <param name="IsReplaced">
-/// The peer came with another incarnation than the first: it no longer counts as a voter.
+/// Whether the peer has lost data or returned with a different incarnation, so that it no longer counts as a voter.
 /// </param>
 public readonly record struct PeerIdentity(NodeId Node, ulong Incarnation, bool IsReplaced);
 
@@ -43,7 +43,7 @@ public sealed class DataDirectory : IDisposable
     private LogMarks _marks;
     private volatile int _requiredVersion = 1;
 
-    /// <summary>Replaced as a whole, once it is durable: who reads it waits for no write.</summary>
+    /// <summary>The identity, replaced only after the new one is durable. Readers never wait for that write.</summary>
     private volatile NodeIdentity _identity;
 
     private DataDirectory(IDisk disk, string path, IDisposable heldLock)
@@ -51,17 +51,17 @@ public sealed class DataDirectory : IDisposable
         _disk = disk;
         _lock = heldLock;
         Path = path;
-        _identity = null!; // Read or made by Open before anyone sees the object.
+        _identity = null!; // Open sets it before returning the object.
     }
 
     public string Path { get; }
 
     public string WalPath => Combine("wal");
 
-    /// <summary>Where a damaged log is kept for a person to look at: the last one only.</summary>
+    /// <summary>The directory that keeps the most recent corrupt log for inspection.</summary>
     public string DamagedWalPath => Combine("wal.damaged");
 
-    /// <summary>Where a mended log is written before it takes the damaged one's place.</summary>
+    /// <summary>The directory in which a repaired log is built before it replaces the corrupt one.</summary>
     public string MendedWalPath => Combine("wal.mended");
 
     public string SnapshotPath => Combine("snap");
@@ -69,14 +69,16 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Whether this start created the directory's identity.</summary>
     public bool IsNew { get; private set; }
 
-    /// <summary>What is durable. From any thread; never waits for the disk.</summary>
+    /// <summary>The durable identity. Any thread may read it, without waiting for the disk.</summary>
     public NodeIdentity Identity
     {
         get => _identity;
         private set => _identity = value;
     }
 
-    /// <summary>Whether there was a log here and no segment of it is left: the node forgot what it promised.</summary>
+    /// <summary>
+    /// Whether the directory once had a log but now has no segment, so that the node has lost its entries and vote.
+    /// </summary>
     public bool HasLostLog =>
         _marks.HasLog && !_disk.List(WalPath).Any(name => WalSegment.TryParseName(name, out _));
 
@@ -98,8 +100,8 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Whose a directory is, for who works on it without knowing.</summary>
-    /// <exception cref="DataDirectoryException">It is no node's, or the file that says so is damaged.</exception>
+    /// <summary>Reads a directory's identity without locking the directory.</summary>
+    /// <exception cref="DataDirectoryException">The identity file is missing or corrupt.</exception>
     public static NodeIdentity ReadIdentity(IDisk disk, string path)
     {
         var file = System.IO.Path.Combine(path, IdentityName);
@@ -112,13 +114,16 @@ public sealed class DataDirectory : IDisposable
     /// <param name="newIncarnation">Used only when the directory is new; never 0.</param>
     /// <param name="ownerNote">What to write into the lock file for a second process to read, e.g. "pid 4711".</param>
     /// <exception cref="DataDirectoryException">
-    /// In use (names the owner), of another cluster or node, or unreadable.
+    /// The directory is in use (the message names the owner), belongs to another cluster or node, or is unreadable.
     /// </exception>
     public static DataDirectory Open(
         IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote) =>
         Open(disk, path, clusterId, node, newIncarnation, ownerNote, held: null);
 
-    /// <summary>Takes over <paramref name="held"/>, the result of <see cref="TakeLock"/>, unless it is null.</summary>
+    /// <summary>
+    /// Opens or creates the directory. If <paramref name="held"/> is not null, it takes ownership of that result of
+    /// <see cref="TakeLock"/> instead of locking again.
+    /// </summary>
     public static DataDirectory Open(
         IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote,
         IDisposable? held)
@@ -171,7 +176,7 @@ public sealed class DataDirectory : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(version, IdentityFile.VersionMax);
         if (version <= _requiredVersion)
         {
-            return false; // Without the lock, whose holder may be waiting for the disk.
+            return false; // Avoid the lock, whose holder may be waiting for the disk.
         }
 
         lock (_saving)
@@ -188,10 +193,9 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// This directory lost something that was durable, or does not know what it lost: durably, it votes no more, and it
-    /// draws another incarnation. Peers see a replaced directory; the leader demotes the node and, once it is in sync,
-    /// promotes it under the new incarnation. Always both together: a membership that names the old incarnation must
-    /// not make it vote again.
+    /// Durably gives up the vote and changes the incarnation, after a possible loss of durable data. Peers then see a
+    /// replaced directory, so the leader demotes the node and promotes it again once it has caught up. Both changes are
+    /// one write, so that a membership with the old incarnation cannot restore the vote.
     /// </summary>
     /// <param name="newIncarnation">Never 0 and never used before.</param>
     public void GiveUpVote(ulong newIncarnation)
@@ -199,15 +203,15 @@ public sealed class DataDirectory : IDisposable
         ArgumentOutOfRangeException.ThrowIfZero(newIncarnation);
         lock (_saving)
         {
-            // Peers tell directories apart by this number alone.
+            // The incarnation must change, because it is how peers detect the loss.
             var other = newIncarnation == Identity.Incarnation ? unchecked(newIncarnation + 2) | 1 : newIncarnation;
             Save(Identity with { MayVote = false, Incarnation = other });
         }
     }
 
     /// <summary>
-    /// Remembers durably that the log exists. Call it when the log was opened, before anything is acknowledged: from
-    /// then on a directory without its log has lost it, and with it what the node voted for.
+    /// Durably records that the log exists, so that a missing log is later detected as data loss. Call it after opening
+    /// the log and before acknowledging anything.
     /// </summary>
     public void RememberLog()
     {
@@ -217,12 +221,14 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Remembers durably that the log cannot be read: the next start repairs it. From any thread.</summary>
+    /// <summary>
+    /// Durably marks the log as corrupt, so that the next startup repairs it. Any thread may call it.
+    /// </summary>
     public void RememberDamage() => Mark(_marks with { IsDamaged = true, HasLog = true });
 
     /// <summary>
-    /// Writes down, for a person, why this directory is about to lose its vote; before it does, so that the words are
-    /// there when it has. Nothing is decided by them.
+    /// Saves a human-readable reason for giving up the vote. Call it first, so that the reason survives a crash in
+    /// between. The text is only informational.
     /// </summary>
     public void Explain(string reason)
     {
@@ -236,7 +242,7 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>What was last written down with <see cref="Explain"/>; null when nothing readable is there.</summary>
+    /// <summary>Returns the text last saved by <see cref="Explain"/>; null if there is none.</summary>
     public string? ReadExplanation()
     {
         if (!_disk.Exists(Combine(LossName)))
@@ -250,13 +256,13 @@ public sealed class DataDirectory : IDisposable
         return text.Length == 0 ? null : text;
     }
 
-    /// <summary>The log is whole again, durably.</summary>
+    /// <summary>Durably clears the flag that marks the log as corrupt.</summary>
     public void ForgetDamage() => Mark(_marks with { IsDamaged = false });
 
     /// <summary>
-    /// The log in <see cref="MendedWalPath"/>, complete and durable, takes the place of the damaged one, which is kept
-    /// in <see cref="DamagedWalPath"/>. Decided by one durable mark: before it nothing has changed, after it the next
-    /// start goes on (<see cref="FinishMending"/>).
+    /// Replaces the corrupt log with the complete, durable one in <see cref="MendedWalPath"/>, and keeps the corrupt
+    /// one in <see cref="DamagedWalPath"/>. One durable flag commits the switch. After a later crash, the next startup
+    /// completes it (<see cref="FinishMending"/>).
     /// </summary>
     public void AdoptMendedLog()
     {
@@ -271,7 +277,10 @@ public sealed class DataDirectory : IDisposable
         FinishMending();
     }
 
-    /// <summary>Goes on with <see cref="AdoptMendedLog"/> where a crash stopped it; else does nothing.</summary>
+    /// <summary>
+    /// Completes a committed <see cref="AdoptMendedLog"/>, including one that a crash interrupted. Otherwise does
+    /// nothing.
+    /// </summary>
     public void FinishMending()
     {
         if (!_marks.IsMended)
@@ -284,8 +293,8 @@ public sealed class DataDirectory : IDisposable
         _disk.SyncDirectory(WalPath);
         _disk.SyncDirectory(MendedWalPath);
 
-        // A mended segment leaves its place only when the damaged one of its number is away, lowest first: so a number
-        // that is still to come belongs to the damaged log. Numbers above all mended ones do, too.
+        // Repaired segments are moved in ascending order, each after the corrupt one with its number is set aside. So a
+        // segment in the log's directory is an old one if its number is still to be moved, or is above all those.
         var mended = _disk.List(MendedWalPath).Where(IsSegment).ToArray();
         foreach (var name in _disk.List(WalPath).Where(IsSegment))
         {
@@ -311,7 +320,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Like <see cref="GiveUpVote"/>, and until <see cref="ForgetDamage"/> the next start repairs the log again.
+    /// Marks the log as corrupt, then calls <see cref="GiveUpVote"/>. The mark survives restarts until
+    /// <see cref="ForgetDamage"/> clears it.
     /// </summary>
     public void BeginRepair(ulong newIncarnation)
     {
@@ -350,7 +360,7 @@ public sealed class DataDirectory : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The lock holds without the note, and a node on a full disk can still vote and serve reads.
+            // The lock works without the owner's description, and a node on a full disk can still vote and serve reads.
         }
     }
 
@@ -366,7 +376,8 @@ public sealed class DataDirectory : IDisposable
                 + Remedy);
         }
 
-        _disk.SyncDirectory(Path); // The identity relies on notes that a killed process may have left unsynced.
+        // The identity depends on metadata files that a killed process may have left unsynced.
+        _disk.SyncDirectory(Path);
         var identity = new NodeIdentity(clusterId, node, newIncarnation, MayVote: true, Peers: []);
         WriteIdentity(identity, default);
         Identity = identity;

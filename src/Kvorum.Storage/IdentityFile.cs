@@ -5,7 +5,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The bytes of the file "identity".</summary>
+/// <summary>Encodes and decodes the file "identity".</summary>
 /// <remarks>
 /// <code>
 /// 0        8       12       16       20       24       32       40        48       52       56
@@ -117,10 +117,12 @@ internal static class IdentityFile
     }
 }
 
-/// <summary>What the identity remembers of the log beside it.</summary>
-/// <param name="HasLog">There was a log here: from then on a directory without one has lost it.</param>
-/// <param name="IsDamaged">Damage was seen, or a repair began: the next start repairs before it votes.</param>
+/// <summary>The flags in the identity file that describe the state of the log.</summary>
+/// <param name="HasLog">Whether a log was ever created, so that a missing one means data loss.</param>
+/// <param name="IsDamaged">
+/// Whether corruption was found or a repair has begun. The next startup must repair the log before voting.
+/// </param>
 /// <param name="IsMended">
-/// The log was mended, and takes the place of the damaged one: whoever starts next goes on with that.
+/// Whether a repaired log is replacing the corrupt one. The next startup must complete the replacement.
 /// </param>
 internal readonly record struct LogMarks(bool HasLog, bool IsDamaged, bool IsMended);

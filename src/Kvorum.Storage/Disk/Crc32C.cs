@@ -10,7 +10,9 @@ internal static class Crc32C
     private const int LaneWords = 32;
     private const int LaneBytes = LaneWords * sizeof(ulong);
 
-    /// <summary>For each byte of the register and each of its values: the register after a lane of zeros.</summary>
+    /// <summary>
+    /// A lookup table that advances the CRC register over one lane of zeros, indexed by byte position and value.
+    /// </summary>
     private static readonly uint[] ZeroLane =
         [.. Enumerable.Range(0, 1_024).Select(i => Continue((uint)(i % 256) << (i / 256 * 8), new byte[LaneBytes]))];
 
@@ -27,7 +29,7 @@ internal static class Crc32C
     /// </summary>
     public static uint Continue(uint register, ReadOnlySpan<byte> bytes)
     {
-        // One chain would wait for its own instruction, so three run side by side and are then combined.
+        // Compute three independent CRCs and combine them, which hides the latency of the CRC instruction.
         for (; bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
         {
             var words = MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * LaneBytes)]);
@@ -55,7 +57,10 @@ internal static class Crc32C
         return register;
     }
 
-    /// <summary>The start from which <paramref name="bytes"/> have this checksum. Slow: it undoes each bit.</summary>
+    /// <summary>
+    /// Returns the initial register value that gives <paramref name="bytes"/> this checksum. It is slow, since it
+    /// reverses the CRC bit by bit.
+    /// </summary>
     public static uint StartOf(uint checksum, ReadOnlySpan<byte> bytes)
     {
         const uint Polynomial = 0x82F6_3B78;
@@ -76,7 +81,9 @@ internal static class Crc32C
     private static uint Add(uint register, ulong word) =>
         BitOperations.Crc32C(register, BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
 
-    /// <summary>A CRC is linear, so the register's bytes can be looked up one by one.</summary>
+    /// <summary>
+    /// Advances the register over one lane of zeros. A CRC is linear, so each byte is looked up separately.
+    /// </summary>
     private static uint AddZeroLane(uint register) => ZeroLane[(byte)register] ^ ZeroLane[256 + (byte)(register >> 8)]
         ^ ZeroLane[512 + (byte)(register >> 16)] ^ ZeroLane[768 + (register >> 24)];
 }

@@ -1,9 +1,11 @@
 namespace Kvorum.Storage;
 
-/// <summary>What a disk's failure means, by the errno, or the HRESULT of Windows, in its HResult.</summary>
+/// <summary>
+/// Classifies I/O exceptions by their HResult, which holds an errno on Unix and an HRESULT on Windows.
+/// </summary>
 public static class DiskErrors
 {
-    /// <summary>EIO: the device could not do it.</summary>
+    /// <summary>EIO: a device I/O error.</summary>
     public const int InputOutput = 5;
 
     /// <summary>ENOSPC: no space on the device.</summary>
@@ -23,12 +25,14 @@ public static class DiskErrors
     /// </summary>
     private static ReadOnlySpan<int> UnreadableOnWindows => [23, 27, 30, 323, 483, 1117, 1392];
 
-    /// <summary>Whether there was no room: freeing some helps, and nothing that was stored is lost.</summary>
+    /// <summary>
+    /// Whether the disk or quota is full. No stored data is lost, and the operation can succeed once space is freed.
+    /// </summary>
     public static bool IsFull(IOException error) => error is not SyncFailedException
         && (error.HResult == NoSpace || FullOnWindows.Contains(error.HResult ^ Kernel32.Facility)
             || error.HResult == (OperatingSystem.IsMacOS() ? QuotaExceededOnMacOS : QuotaExceeded));
 
-    /// <summary>Whether the medium could not give back what was written: the same as damage.</summary>
+    /// <summary>Whether the device failed to read stored data, which is treated like corruption.</summary>
     public static bool IsUnreadable(IOException error) => error is not SyncFailedException
         && (error.HResult == InputOutput || UnreadableOnWindows.Contains(error.HResult ^ Kernel32.Facility));
 

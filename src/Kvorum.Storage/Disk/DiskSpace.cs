@@ -1,9 +1,9 @@
 namespace Kvorum.Storage;
 
-/// <summary>The size of a file system, and what this process may still write there.</summary>
+/// <summary>The size of a file system, and the free space available to this process.</summary>
 public readonly record struct DiskSpace(long FreeBytes, long TotalBytes)
 {
-    /// <exception cref="IOException">The directory is missing, or the system does not say.</exception>
+    /// <exception cref="IOException">The directory is missing, or the system cannot report its space.</exception>
     public static DiskSpace Of(string directory)
     {
         if (OperatingSystem.IsWindows())

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Storage;
 
-/// <summary>This process's file descriptors, which files and sockets share. Windows has no such limit.</summary>
+/// <summary>
+/// Queries and raises the process's limit on file descriptors, which files and sockets share. Windows has no such
+/// limit.
+/// </summary>
 public static partial class FileDescriptors
 {
     private const int GetFlags = 1; // F_GETFD, the same number on Linux and macOS.
@@ -16,12 +19,12 @@ public static partial class FileDescriptors
     /// <summary>How many files an engine on disk keeps open by default. RocksDB takes at least 20.</summary>
     public static int EngineShare => Math.Clamp((Limit ?? int.MaxValue) / 8, 20, 1_000);
 
-    /// <summary>On these systems <c>rlim_t</c> has 64 bits.</summary>
+    /// <summary>Whether the limit can be queried: on 64-bit Linux and macOS, where <c>rlim_t</c> has 64 bits.</summary>
     private static bool HasLimit => (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS()) && nint.Size == 8;
 
     private static int OpenFilesResource => OperatingSystem.IsMacOS() ? 8 : 7; // RLIMIT_NOFILE
 
-    /// <summary>Whether a number is in use. Call it only where there is a <see cref="Limit"/>.</summary>
+    /// <summary>Whether a file descriptor is open. Call it only if there is a <see cref="Limit"/>.</summary>
     public static bool IsOpen(int descriptor) => Control(descriptor, GetFlags) >= 0;
 
     /// <summary>Raises the whole process's soft limit to its hard limit, as far as the system allows.</summary>
@@ -37,7 +40,7 @@ public static partial class FileDescriptors
     [LibraryImport("libc", EntryPoint = "getdtablesize")]
     private static partial int TableSize();
 
-    /// <summary>Only for commands without a third argument, which would be variadic.</summary>
+    /// <summary>Calls fcntl. Use it only for commands without a third argument, which would be variadic.</summary>
     [LibraryImport("libc", EntryPoint = "fcntl")]
     private static partial int Control(int descriptor, int command);
 

@@ -1,12 +1,12 @@
 namespace Kvorum.Storage;
 
-/// <summary>Moves of files between directories, each of which may be a mount of its own.</summary>
+/// <summary>Moves files between directories that may be on different mounts.</summary>
 internal static class FileMoves
 {
     private const int BufferBytes = 64 * 1024;
 
     /// <summary>
-    /// Stands in for a rename across mounts. After a crash the file is complete under one name or under both.
+    /// Moves a file across mounts by copying it. After a crash, the file is complete under at least one of the names.
     /// </summary>
     public static void ByCopy(IDisk disk, string from, string to)
     {
@@ -36,8 +36,8 @@ internal static class FileMoves
     }
 
     /// <summary>
-    /// Keeps a damaged file for inspection. One that cannot be read or finds no space is deleted instead: it would
-    /// block the repair at every start.
+    /// Moves a corrupt file aside for inspection. If it is unreadable or there is no space, it is deleted instead,
+    /// since it would block the repair at every startup.
     /// </summary>
     public static void SetAside(IDisk disk, string from, string to)
     {

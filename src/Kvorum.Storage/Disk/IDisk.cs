@@ -1,10 +1,10 @@
 namespace Kvorum.Storage;
 
-/// <summary>Everything storage asks of a file system. The simulator plays the other side.</summary>
+/// <summary>The file system operations that storage needs. The simulator has its own implementation.</summary>
 /// <remarks>
 /// Paths are absolute. Every failure is an <see cref="IOException"/> that names the path. A failed sync is a
-/// <see cref="SyncFailedException"/> and must stop the node: the bytes' fate is unknown, and asking again would hide
-/// that (docs/formats.md, "Durability").
+/// <see cref="SyncFailedException"/> and must stop the node: the data may be lost, and a retry could falsely report
+/// success (docs/formats.md, "Durability").
 /// </remarks>
 public interface IDisk
 {
@@ -29,7 +29,7 @@ public interface IDisk
     /// <remarks>Across mounts the file is copied, and a crash may leave it under both names.</remarks>
     void Rename(string from, string to);
 
-    /// <summary>Removes a file; nothing happens when there is none. Whoever has it open may go on reading.</summary>
+    /// <summary>Deletes a file if it exists. Open handles can still read it.</summary>
     void Delete(string path);
 
     /// <summary>Makes names created, renamed or deleted in the directory survive a power failure.</summary>
@@ -53,7 +53,7 @@ public interface IDiskFile : IDisposable
     /// <summary>Writes all bytes; not durable before <see cref="Sync"/>.</summary>
     void Write(ReadOnlySpan<byte> bytes, long offset);
 
-    /// <summary>Grows the file with zeros to <paramref name="length"/>, or cuts it.</summary>
+    /// <summary>Truncates the file to <paramref name="length"/>, or extends it with zeros.</summary>
     void SetLength(long length);
 
     /// <summary>

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Storage;
 
-/// <summary>The Windows calls that the BCL does not offer, or does not report truthfully.</summary>
-/// <remarks>Each returns 0 or an HRESULT, as the BCL's exceptions carry one.</remarks>
+/// <summary>The Windows calls that the BCL lacks, or whose failures it hides.</summary>
+/// <remarks>Each method returns 0 or an HRESULT, matching the codes in the BCL's exceptions.</remarks>
 internal static partial class Kernel32
 {
     public const int FileNotFound = Facility | 2;
@@ -22,12 +22,12 @@ internal static partial class Kernel32
     private const int GenericWrite = 0x4000_0000;
     private const int DeleteAccess = 0x1_0000;
 
-    /// <summary>RandomAccess.FlushToDisk ignores some failures.</summary>
+    /// <summary>Flushes a file to disk. Unlike RandomAccess.FlushToDisk, it reports every failure.</summary>
     public static int Flush(SafeFileHandle file) => Result(FlushFileBuffers(file));
 
     /// <summary>
-    /// Flushing a directory persists its entries ([MS-FSA], "Server Requests Flushing Cached Data"). File systems that
-    /// cannot, such as some network shares, are left to the write-through of <see cref="Rename"/>.
+    /// Makes a directory's entries durable ([MS-FSA], "Server Requests Flushing Cached Data"). File systems that do not
+    /// support this, such as some network shares, rely on the write-through of <see cref="Rename"/>.
     /// </summary>
     public static int FlushDirectory(string path)
     {
@@ -38,7 +38,9 @@ internal static partial class Kernel32
         return error is InvalidFunction or NotSupported ? 0 : error;
     }
 
-    /// <summary>Unlike File.Move, waits for the disk and never falls back to an unsynced copy.</summary>
+    /// <summary>
+    /// Renames a file. Unlike File.Move, it waits for the disk and never falls back to an unsynced copy.
+    /// </summary>
     public static int Rename(string from, string to)
     {
         const int ReplaceExisting = 1, WriteThrough = 8;
@@ -46,8 +48,8 @@ internal static partial class Kernel32
     }
 
     /// <summary>
-    /// Asks for the right to delete and does not share it. That excludes another holder, and a probe that does not
-    /// share it either, while the note in the file can still be read and written.
+    /// Locks a file by opening it with unshared delete access. That excludes a second lock, and any probe that does not
+    /// share delete access, while the file's text can still be read and written.
     /// </summary>
     public static int Lock(string path, out SafeFileHandle handle)
     {
@@ -56,7 +58,10 @@ internal static partial class Kernel32
         return Result(!handle.IsInvalid);
     }
 
-    /// <summary>DriveInfo would describe the drive letter, not a volume mounted below it, and refuses shares.</summary>
+    /// <summary>
+    /// Gets the free and total space of a directory's volume. DriveInfo would ignore mounted volumes and reject network
+    /// shares.
+    /// </summary>
     public static int Space(string directory, out long freeBytes, out long totalBytes) =>
         Result(GetDiskFreeSpaceExW(Extended(directory).TrimEnd('\\') + '\\', out freeBytes, out totalBytes, 0));
 

@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Storage;
 
-/// <summary>The few calls of the C library that the BCL does not offer, or does not report truthfully.</summary>
+/// <summary>The C library calls that the BCL lacks, or whose failures it hides.</summary>
 /// <remarks>
 /// RandomAccess.FlushToDisk and FileStream.Flush(true) return normally on .NET 10.0.12 (Linux) when fsync fails, and
 /// the BCL cannot sync a directory at all. So every sync goes through here.
@@ -17,7 +17,7 @@ internal static partial class Libc
     public const int Invalid = 22; // EINVAL
     public const int ReadOnly = 30; // EROFS
 
-    private const int ExclusiveWithoutWaiting = 2 | 4; // LOCK_EX | LOCK_NB, the same on both.
+    private const int ExclusiveWithoutWaiting = 2 | 4; // LOCK_EX | LOCK_NB, the same on Linux and macOS.
     private const int Unlocked = 8; // LOCK_UN
     private const int FullSync = 51; // F_FULLFSYNC, macOS: fsync alone stops at the drive's cache there.
 
@@ -42,7 +42,7 @@ internal static partial class Libc
 
     public static SafeFileHandle OpenDirectory(string path) => Open(path, DirectoryFlag | CloseOnExecFlag, 0);
 
-    /// <summary>Asks once, whatever comes back: an interrupted sync has failed too.</summary>
+    /// <summary>Syncs a file's data. It never retries, so an interrupted sync also counts as failed.</summary>
     /// <returns>0, or the error number.</returns>
     public static int SyncData(SafeFileHandle file) =>
         OperatingSystem.IsMacOS() ? SyncAll(file) : ErrorOf(DataSync(file));
@@ -50,21 +50,21 @@ internal static partial class Libc
     /// <returns>0, or the error number.</returns>
     public static int SyncAll(SafeFileHandle file)
     {
-        // ENOTTY and ENOTSUP: the file system, such as a network share, has no F_FULLFSYNC, and nothing was tried.
+        // Fall back to fsync on ENOTTY or ENOTSUP: the file system, such as a network share, lacks F_FULLFSYNC.
         return OperatingSystem.IsMacOS() && ErrorOf(Control(file, FullSync)) is not (25 or 45) and var error
             ? error
             : ErrorOf(Sync(file));
     }
 
-    /// <summary>Unlike File.Move, never falls back to an unsynced copy.</summary>
+    /// <summary>Renames a file. Unlike File.Move, it never falls back to an unsynced copy.</summary>
     /// <returns>0, or the error number.</returns>
     public static int Rename(string from, string to) => ErrorOf(RenameRaw(from, to));
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     public static partial uint UserId();
 
-    /// <summary>Takes the lock if nobody has it.</summary>
-    /// <returns>0 when taken, -1 when somebody else has it, else the error number.</returns>
+    /// <summary>Takes an exclusive flock without waiting.</summary>
+    /// <returns>0 on success, -1 if the lock is already held, or else the error number.</returns>
     public static int TryLock(SafeFileHandle file)
     {
         while (Lock(file, ExclusiveWithoutWaiting) != 0)
@@ -79,7 +79,9 @@ internal static partial class Libc
         return 0;
     }
 
-    /// <summary>If this fails, closing the last copy of the descriptor still releases the lock.</summary>
+    /// <summary>
+    /// Releases the lock. Errors are ignored, since closing the last copy of the descriptor also releases it.
+    /// </summary>
     public static void Unlock(SafeFileHandle file) => _ = Lock(file, Unlocked);
 
     /// <summary>Opens a path; the caller looks at IsInvalid and the last error.</summary>
@@ -114,8 +116,8 @@ internal static partial class Libc
     private static partial int OpenRaw(string path, int flags, int mode);
 
     /// <summary>
-    /// The mode is variadic, and Apple's arm64 convention passes such arguments on the stack. Filling the eight
-    /// argument registers puts it there.
+    /// Calls open on Apple arm64, where the variadic mode must be passed on the stack. The dummy arguments fill the
+    /// eight argument registers to put it there.
     /// </summary>
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenOnAppleSilicon(
@@ -133,7 +135,7 @@ internal static partial class Libc
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int Sync(SafeFileHandle file);
 
-    /// <summary>Only for commands without a third argument, which would be variadic.</summary>
+    /// <summary>Calls fcntl. Use it only for commands without a third argument, which would be variadic.</summary>
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     private static partial int Control(SafeFileHandle file, int command);
 

@@ -4,7 +4,7 @@ using System.Security.Principal;
 
 namespace Kvorum.Storage;
 
-/// <summary>Keeps files from other users: by mode on Unix, by access control list on Windows.</summary>
+/// <summary>Protects files from other users: by mode on Unix, and by access control list on Windows.</summary>
 public static class OwnerOnly
 {
     /// <summary>Opens a file for writing. If that creates it, only its owner and administrators have access.</summary>

@@ -4,14 +4,14 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Storage;
 
-/// <summary>The file system as the operating system offers it.</summary>
+/// <summary>Implements <see cref="IDisk"/> directly on the operating system's calls.</summary>
 internal sealed class SystemDisk : IDisk
 {
     private const UnixFileMode FileMode600 = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode700 = FileMode600 | UnixFileMode.UserExecute;
     private const UnixFileMode ParentMode777 = (UnixFileMode)0b111_111_111; // Less the umask, as with mkdir -p.
 
-    /// <summary>The last of the doubling waits for a busy file: 4 s in all.</summary>
+    /// <summary>The longest back-off while a file is busy. The waits double, and total about 4 s.</summary>
     private const int BusyWaitMillisecondsMax = 2048;
 
     public IDiskFile Open(string path, bool create) =>
@@ -33,7 +33,7 @@ internal sealed class SystemDisk : IDisk
 
     public void CreateDirectory(string path) => Attempt("create directory", path, () =>
     {
-        // One level at a time, so that a killed process leaves only the deepest name unsynced.
+        // Create and sync one level at a time, so that a killed process leaves only the deepest entry unsynced.
         var missing = new Stack<string>();
         var existing = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
         while (!IsDirectory(existing) && Path.GetDirectoryName(existing) is { } parent)
@@ -101,7 +101,7 @@ internal sealed class SystemDisk : IDisk
         return result < 0 ? null : throw Failed("flock", path, result);
     }
 
-    /// <summary>Leaves the file's mode as it is.</summary>
+    /// <summary>Opens a file read-only, without changing its permissions.</summary>
     internal static IDiskFile OpenToRead(string path) =>
         new DiskFile(path, File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete));
 
@@ -122,7 +122,9 @@ internal sealed class SystemDisk : IDisk
         ? new FileNotFoundException(Describe(call, path, error))
         : new IOException(Describe(call, path, error), error);
 
-    /// <summary>Null when nothing is there. File.Exists would take every error for that.</summary>
+    /// <summary>
+    /// Returns a path's attributes, or null if it does not exist. Unlike File.Exists, it throws on other errors.
+    /// </summary>
     private static FileAttributes? AttributesOf(string path) => Attempt<FileAttributes?>("stat", path, () =>
         new FileInfo(path).Attributes is var attributes && (int)attributes == -1 ? null : attributes);
 
@@ -140,7 +142,10 @@ internal sealed class SystemDisk : IDisk
         return handle.IsInvalid ? Marshal.GetLastPInvokeError() : Libc.SyncAll(handle);
     }
 
-    /// <summary>The parent of a volume may be unreadable, or part of a read-only image without fsync.</summary>
+    /// <summary>
+    /// Syncs a directory's entry in its parent. Some errors are ignored, because the parent of a volume may be
+    /// unreadable or in a read-only image.
+    /// </summary>
     private static void SyncName(string directory)
     {
         if (Path.GetDirectoryName(directory) is { } parent
@@ -206,8 +211,8 @@ internal sealed class SystemDisk : IDisk
         : $" The process runs as uid {Libc.UserId()}: give it write access (chown, or fsGroup in Kubernetes).";
 
     /// <summary>
-    /// Virus scanners and indexers hold new files for a moment, without sharing them. A rename onto such a file is
-    /// reported as denied. Only Windows has these error codes.
+    /// Runs a file operation, and retries while the file is busy on Windows. Virus scanners and indexers briefly hold
+    /// new files without sharing them, and a rename onto such a file fails with "access denied".
     /// </summary>
     private static T AttemptPatiently<T>(string call, string path, Func<T> action)
     {
@@ -229,7 +234,9 @@ internal sealed class SystemDisk : IDisk
         }
     }
 
-    /// <summary>Every failure leaves as an IOException that names call and path.</summary>
+    /// <summary>
+    /// Runs a file operation, and converts its I/O and access errors to an IOException that includes the path.
+    /// </summary>
     private static T Attempt<T>(string call, string path, Func<T> action)
     {
         try
@@ -249,7 +256,10 @@ internal sealed class SystemDisk : IDisk
         }
     }
 
-    /// <summary>Closing alone is not enough: a child process shares the descriptor from its fork to its exec.</summary>
+    /// <summary>
+    /// A file lock that is released explicitly. Closing is not enough, because a child process shares the descriptor
+    /// between fork and exec.
+    /// </summary>
     private sealed class HeldLock(SafeFileHandle handle) : IDisposable
     {
         public void Dispose()
@@ -327,7 +337,9 @@ internal sealed class SystemDisk : IDisk
 
         public void Dispose() => handle.Dispose();
 
-        /// <summary>The BCL reports EFBIG as an argument out of range.</summary>
+        /// <summary>
+        /// Whether the exception is an I/O failure. The BCL reports EFBIG as an argument out of range.
+        /// </summary>
         private static bool IsWriteError(Exception e) =>
             e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException;
 

@@ -1,14 +1,17 @@
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Keeps the promises of <see cref="IDisk"/> on a file system with the rules of Windows: an open file cannot be
-/// replaced, and once deleted it may keep its name until it is closed. It can be renamed, so it is moved away first.
+/// Provides the POSIX semantics of <see cref="IDisk"/> on Windows, where an open file cannot be replaced, and a deleted
+/// one may keep its name until it is closed. An open file can be renamed, so it is moved aside first.
 /// </summary>
 internal sealed class WindowsNames(IDisk disk) : IDisk
 {
     private const string Deleted = ".kvorum-deleted";
 
-    /// <summary>Marks the successor of an open file. It counts from the moment at which that file is gone.</summary>
+    /// <summary>
+    /// The suffix of a file that is about to replace an open one. The replacement is committed once the old file is
+    /// gone.
+    /// </summary>
     private const string Next = ".kvorum-next";
 
     private readonly Lock _naming = new();
@@ -122,12 +125,12 @@ internal sealed class WindowsNames(IDisk disk) : IDisk
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            disk.Delete(path); // Deleting is how a node makes room.
+            disk.Delete(path); // Deletion must work on a full disk, since it frees space.
             return;
         }
         catch (FileNotFoundException)
         {
-            return; // Another thread came first.
+            return; // Another thread has already removed the file.
         }
 
         Discard(aside);

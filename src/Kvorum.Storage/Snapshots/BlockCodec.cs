@@ -7,7 +7,7 @@ public sealed class BlockCodec : IDisposable
 {
     private const int Level = 1;
 
-    /// <summary>After a block that does not compress, so many times its size is not tried.</summary>
+    /// <summary>After an incompressible block, compression is skipped for this many times the block's size.</summary>
     private const int SkipFactor = 15;
 
     private Compressor? _compressor;

@@ -1,6 +1,6 @@
 namespace Kvorum.Storage;
 
-/// <summary>What the chunks of a snapshot file hold. The numbers are stored.</summary>
+/// <summary>The format of a snapshot file's body. The values are stored on disk.</summary>
 internal enum BodyFormat : uint
 {
     Plain = 1,

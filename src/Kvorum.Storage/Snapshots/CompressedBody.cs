@@ -11,7 +11,7 @@ internal sealed class CompressedBody : IDisposable
 {
     public const int BlockBytes = 256 * 1024;
 
-    /// <summary>The stored length and the block's own.</summary>
+    /// <summary>The size of a block's header, which holds its stored and uncompressed lengths.</summary>
     private const int HeaderBytes = 8;
 
     private readonly BlockCodec _codec = new();
@@ -70,7 +70,7 @@ internal sealed class CompressedBody : IDisposable
         return done;
     }
 
-    /// <summary>Call it only once.</summary>
+    /// <summary>Returns the buffers to the pool, so it must be called only once.</summary>
     public void Dispose()
     {
         _codec.Dispose();

@@ -6,17 +6,20 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The fixed parts of a snapshot file and of the note about a transfer; drawings in docs/formats.md.</summary>
+/// <summary>
+/// Encodes the header, chunks and footer of a snapshot file, and the metadata file of a transfer. The layouts are in
+/// docs/formats.md.
+/// </summary>
 internal static class SnapshotFormat
 {
     public const int ChunkBytes = 64 * 1024;
     public const int ChunkHeaderBytes = 16;
     public const int FooterBytes = 24;
 
-    /// <summary>So much of a header tells the <see cref="BodyFormat"/>.</summary>
+    /// <summary>The number of header bytes needed to read the <see cref="BodyFormat"/>.</summary>
     public const int FormatBytes = 24;
 
-    /// <summary>A whole chunk with its header.</summary>
+    /// <summary>The size of a full chunk, including its header.</summary>
     public const int FrameBytes = ChunkHeaderBytes + ChunkBytes;
 
     public const int HeaderBytesMax = FixedHeaderBytes + MembershipCodec.BytesMax;
@@ -80,11 +83,11 @@ internal static class SnapshotFormat
         return bytes;
     }
 
-    /// <summary>How much of a file to read so that its header is in it: small files are read whole.</summary>
+    /// <summary>Returns the number of bytes to read from a file to be sure of including its header.</summary>
     public static int HeaderBytesIn(IDiskFile file) => (int)Math.Min(file.Length, HeaderBytesMax);
 
     /// <summary>Reads a header at the start of <paramref name="input"/>.</summary>
-    /// <returns>Null when it is whole, else what is wrong with it.</returns>
+    /// <returns>Null if the header is valid; otherwise a description of the problem.</returns>
     public static string? ReadHeader(
         ReadOnlySpan<byte> input,
         GroupId group,
@@ -152,7 +155,7 @@ internal static class SnapshotFormat
         return input.SequenceEqual(expected);
     }
 
-    /// <summary>Whether it is a footer at all, whatever file checksum it names.</summary>
+    /// <summary>Whether the bytes are a valid footer, without verifying the file checksum that it contains.</summary>
     public static bool IsFooter(ReadOnlySpan<byte> input, uint salt, long bodyBytes) =>
         IsFooter(input, salt, bodyBytes, BinaryPrimitives.ReadUInt32LittleEndian(input[16..]));
 
@@ -171,7 +174,7 @@ internal static class SnapshotFormat
         BinaryPrimitives.ReadInt64LittleEndian(chunk[8..]) == bodyOffset
         && BinaryPrimitives.ReadUInt32LittleEndian(chunk[4..]) == ChunkChecksum(chunk, salt, dataBytes);
 
-    /// <summary>The note that says which snapshot the received bytes belong to.</summary>
+    /// <summary>Encodes the metadata file that identifies a partly received snapshot.</summary>
     public static byte[] WriteNote(GroupId group, SnapshotDescriptor snapshot)
     {
         var bytes = new byte[FixedNoteBytes + MembershipCodec.Size(snapshot.Membership)];
@@ -223,7 +226,10 @@ internal static class SnapshotFormat
         return ~Crc32C.Continue(register, input[(ChecksumAt + 4)..]) == checksum;
     }
 
-    /// <summary>Bytes of the membership behind its length; version 1 had two counts and the ids there.</summary>
+    /// <summary>
+    /// Returns the size of the membership that follows the length field. In version 1, that field held the counts of
+    /// voter and learner ids.
+    /// </summary>
     private static int MembershipBytes(uint version, ReadOnlySpan<byte> input) => version == 1
         ? 8 * (BinaryPrimitives.ReadUInt16LittleEndian(input) + BinaryPrimitives.ReadUInt16LittleEndian(input[2..]))
         : (int)Math.Min(BinaryPrimitives.ReadUInt32LittleEndian(input), int.MaxValue / 2);
@@ -261,7 +267,7 @@ internal static class SnapshotFormat
             }
         }
 
-        // Membership stops the replica on a wrong list; a file or a peer must not be able to do that.
+        // Validate first: Membership treats invalid lists as a broken invariant, which would stop the replica.
         if (!IsAscending(voters) || !IsAscending(learners) || voters.Intersect(learners).Any())
         {
             return false;

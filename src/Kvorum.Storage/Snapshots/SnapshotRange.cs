@@ -3,15 +3,15 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>
-/// Raw bytes from the middle of a snapshot file, none of which leave before the checksums that cover them matched.
-/// </summary>
+/// <summary>Reads a range of raw bytes from a snapshot file, and verifies the checksums that cover it.</summary>
 internal static class SnapshotRange
 {
     private const int FrameBytes = SnapshotFormat.FrameBytes;
 
-    /// <summary>Reads [<paramref name="offset"/>, + <paramref name="count"/>), which must lie in the file.</summary>
-    /// <exception cref="SnapshotCorruptException">Something there is damaged.</exception>
+    /// <summary>
+    /// Reads <paramref name="count"/> bytes at <paramref name="offset"/>. The range must lie within the file.
+    /// </summary>
+    /// <exception cref="SnapshotCorruptException">The header or the range is corrupt.</exception>
     public static byte[] Read(IDiskFile file, GroupId group, SnapshotDescriptor snapshot, long offset, int count)
     {
         if ((ulong)file.Length != snapshot.Length)
@@ -19,7 +19,7 @@ internal static class SnapshotRange
             throw new SnapshotCorruptException(file.Path, file.Length, $"{snapshot.Length} bytes were expected");
         }
 
-        // A large snapshot leaves in many parts: the two buffers are as large each time.
+        // Use pooled buffers, because a large snapshot needs many reads of the same size.
         var header = LargeArray.Rent(SnapshotFormat.HeaderBytesIn(file));
         byte[] bytes = [];
         try
@@ -101,7 +101,7 @@ internal static class SnapshotRange
     {
         if (position == 0)
         {
-            return frame.SequenceEqual(header.AsSpan(0, headerBytes)); // Checked, and read again since.
+            return frame.SequenceEqual(header.AsSpan(0, headerBytes)); // Compare with the verified header.
         }
 
         var frames = (position - headerBytes + FrameBytes - 1) / FrameBytes;

@@ -21,7 +21,7 @@ public sealed class SnapshotReader : IDisposable
     private bool _isLastChunk;
     private SnapshotDescriptor? _found;
 
-    /// <summary>Takes the file over and checks its header.</summary>
+    /// <summary>Takes ownership of the file and verifies its header.</summary>
     internal SnapshotReader(IDiskFile file, GroupId group, SnapshotDescriptor? expected)
     {
         _file = file;
@@ -48,12 +48,11 @@ public sealed class SnapshotReader : IDisposable
         }
     }
 
-    /// <summary>What the file turned out to be; known once <see cref="Read"/> returned 0.</summary>
+    /// <summary>The descriptor computed from the file; null until the file has been read to its end.</summary>
     internal SnapshotDescriptor? Found => _found;
 
     /// <summary>
-    /// Fills <paramref name="buffer"/> as far as the body goes; 0 at its end, and only after the whole checksum
-    /// matched.
+    /// Reads the next bytes of the body. Returns 0 at its end, but only after verifying the file's checksum.
     /// </summary>
     /// <exception cref="SnapshotCorruptException">A checksum does not match, or a block is malformed.</exception>
     public int Read(Span<byte> buffer)

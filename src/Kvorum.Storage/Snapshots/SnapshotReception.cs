@@ -3,9 +3,11 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// The bytes of one incoming snapshot, and a note which one they belong to, so that a transfer can go on.
+/// Stores one incoming snapshot, with a metadata file that identifies it, so that an interrupted transfer can resume.
 /// </summary>
-/// <remarks>Nothing here counts as durable before it is complete: what a crash spoils, the checksums find.</remarks>
+/// <remarks>
+/// The data need not be durable until it is complete, since the checksums detect any damage from a crash.
+/// </remarks>
 internal sealed class SnapshotReception
 {
     private readonly IDisk _disk;
@@ -16,10 +18,10 @@ internal sealed class SnapshotReception
     private IDiskFile? _file;
     private ulong _length;
 
-    /// <summary>So many of the bytes an earlier process wrote.</summary>
+    /// <summary>The number of bytes that were received before this process started.</summary>
     private ulong _takenUp;
 
-    /// <summary>Takes up what an earlier process left, if its note is readable.</summary>
+    /// <summary>Resumes an earlier process's transfer, if its metadata file is readable.</summary>
     public SnapshotReception(IDisk disk, string pathPrefix, GroupId group)
     {
         _disk = disk;
@@ -43,11 +45,15 @@ internal sealed class SnapshotReception
 
     public ulong LengthOf(SnapshotDescriptor snapshot) => snapshot == _snapshot ? _length : 0;
 
-    /// <summary>False until enough of the header is here.</summary>
+    /// <summary>
+    /// Whether the incoming snapshot holds engine files; false until enough of its header has arrived.
+    /// </summary>
     public bool HoldsFiles(SnapshotDescriptor snapshot) =>
         snapshot == _snapshot && _length >= (ulong)_start.Length && SnapshotFormat.FormatOf(_start) is BodyFormat.Files;
 
-    /// <summary>Stores what continues the bytes stored so far; anything else is left out.</summary>
+    /// <summary>
+    /// Appends the part of the data that continues the stored bytes. Duplicates and data after a gap are ignored.
+    /// </summary>
     /// <returns>The first byte not stored yet.</returns>
     public ulong Add(SnapshotDescriptor snapshot, ulong offset, ReadOnlySpan<byte> data)
     {
@@ -76,7 +82,8 @@ internal sealed class SnapshotReception
     }
 
     /// <summary>
-    /// Whether all bytes are here, synced, whole and those of <paramref name="snapshot"/>; drops them when not.
+    /// Syncs the received file and verifies that it is the complete <paramref name="snapshot"/>. Otherwise deletes it
+    /// and returns false.
     /// </summary>
     public bool TryComplete(SnapshotDescriptor snapshot)
     {
@@ -89,7 +96,7 @@ internal sealed class SnapshotReception
         return true;
     }
 
-    /// <summary>A replica that has a snapshot up to <paramref name="index"/> needs no older one.</summary>
+    /// <summary>Abandons the transfer if a snapshot up to <paramref name="index"/> makes it unnecessary.</summary>
     public void DropIfCovered(LogIndex index)
     {
         if (_snapshot is { } snapshot && snapshot.LastIncluded.Index <= index)
@@ -130,8 +137,8 @@ internal sealed class SnapshotReception
     }
 
     /// <summary>
-    /// Writes again what an earlier process wrote: perhaps it ended because a sync failed, and after that the kernel
-    /// may show bytes that the medium never got; only a write makes it try them once more.
+    /// Rewrites the bytes that an earlier process received. If that process had a failed sync, the page cache may hold
+    /// bytes that never reached the disk, and only a new write marks them dirty again.
     /// </summary>
     private void Rewrite(IDiskFile file)
     {
@@ -142,7 +149,7 @@ internal sealed class SnapshotReception
             var count = file.Read(buffer.AsSpan(0, left), (long)offset);
             if (count == 0)
             {
-                return; // Shorter than it was: the checksums find it.
+                return; // The file has shrunk, which the checksums will detect.
             }
 
             SnapshotFormat.WritePart(file, buffer.AsSpan(0, count), (long)offset);

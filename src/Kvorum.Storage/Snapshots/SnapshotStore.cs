@@ -20,13 +20,16 @@ public sealed class SnapshotStore
     private readonly string _writingPath;
     private readonly SnapshotReception _reception;
     private readonly List<string> _damaged = [];
-    private SnapshotDescriptor[] _published = []; // Oldest first; those that were verified or written by this process.
+    // The snapshots that this process has verified or written, oldest first.
+    private SnapshotDescriptor[] _published = [];
     private bool _isWriting;
 
-    /// <summary>A snapshot of an engine's files, and the one without a body that stands for it on disk.</summary>
+    /// <summary>
+    /// A snapshot of engine files, the snapshot without a body that represents it on disk, and its unlinked file.
+    /// </summary>
     private (SnapshotDescriptor Sent, SnapshotDescriptor Stored, IDiskFile File)? _files;
 
-    /// <summary>Opens the directory and verifies snapshots from the newest on until one is whole.</summary>
+    /// <summary>Opens the directory and verifies the snapshots, newest first, until it finds an intact one.</summary>
     /// <exception cref="IOException">
     /// The disk failed; a damaged snapshot is not a failure, see <see cref="Damaged"/>.
     /// </exception>
@@ -45,9 +48,7 @@ public sealed class SnapshotStore
         _reception = new SnapshotReception(disk, PathOf(prefix + ".received"), group);
     }
 
-    /// <summary>
-    /// The newest snapshot whose header and checksums are whole; older and damaged ones are told to the caller.
-    /// </summary>
+    /// <summary>The newest intact snapshot; null if there is none.</summary>
     public SnapshotDescriptor? Newest
     {
         get
@@ -61,7 +62,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>
-    /// What was found damaged at the start, one sentence per file; the files are kept under another name.
+    /// The corrupt snapshots found at startup, with one sentence per file. The last one found is kept under another
+    /// name.
     /// </summary>
     public IReadOnlyList<string> Damaged => _damaged;
 
@@ -75,8 +77,9 @@ public sealed class SnapshotStore
         Begin(lastIncluded, membership, isCompressed ? BodyFormat.Compressed : BodyFormat.Plain);
 
     /// <summary>
-    /// As <see cref="Create"/>, for the files of an engine that is durable up to the entry. They can be sent until they
-    /// are replaced like any snapshot, or <see cref="DropFiles"/>. A restart finds a snapshot without a body instead.
+    /// Begins a snapshot of the files of an engine that is durable up to the entry. It can be sent until a newer
+    /// snapshot replaces it or <see cref="DropFiles"/> is called. After a restart, only a snapshot without a body
+    /// remains.
     /// </summary>
     public SnapshotWriter CreateForFiles(EntryId lastIncluded, Membership membership) =>
         Begin(lastIncluded, membership, BodyFormat.Files);
@@ -84,7 +87,9 @@ public sealed class SnapshotStore
     /// <summary>Whether it came from <see cref="CreateForFiles"/>, and can still be sent.</summary>
     public bool HoldsFiles(SnapshotDescriptor? snapshot) => FileOf(snapshot) is not null;
 
-    /// <summary>Frees the room of a snapshot of files. On the creating thread, which alone reads it.</summary>
+    /// <summary>
+    /// Frees the disk space of the snapshot of engine files. Call it on the creating thread, which is its only reader.
+    /// </summary>
     public void DropFiles()
     {
         lock (_gate)
@@ -100,11 +105,11 @@ public sealed class SnapshotStore
         new(Disk.Open(PathOf(snapshot), create: false), Group, snapshot);
 
     /// <summary>
-    /// Raw bytes of the whole file, for a transfer, checked against the checksums that cover them; empty when the
-    /// snapshot is gone. From any thread.
+    /// Reads raw bytes of a snapshot file for a transfer, and verifies their checksums. Returns an empty array if the
+    /// snapshot was deleted. Any thread may call it.
     /// </summary>
     /// <exception cref="SnapshotCorruptException">
-    /// Damaged: nothing of it is given out; <see cref="SetAside(SnapshotDescriptor)"/> it.
+    /// The snapshot is corrupt. The caller should pass it to <see cref="SetAside(SnapshotDescriptor)"/>.
     /// </exception>
     public byte[] ReadRaw(SnapshotDescriptor snapshot, ulong offset, int bytesMax)
     {
@@ -127,12 +132,12 @@ public sealed class SnapshotStore
         }
         catch (IOException) when (!IsPublished(snapshot))
         {
-            return []; // Deleted in between.
+            return []; // The snapshot was deleted concurrently.
         }
     }
 
     /// <summary>
-    /// Where a transfer of <paramref name="snapshot"/> goes on: bytes already stored for exactly this descriptor.
+    /// Returns the number of bytes already stored for this snapshot, which is the offset at which its transfer resumes.
     /// </summary>
     public ulong ReceivedLength(SnapshotDescriptor snapshot) =>
         IsPublished(snapshot) ? snapshot.Length : _reception.LengthOf(snapshot);
@@ -146,15 +151,15 @@ public sealed class SnapshotStore
         IsPublished(snapshot) ? snapshot.Length : _reception.Add(snapshot, offset, data);
 
     /// <summary>
-    /// Verifies a completely received snapshot and publishes it durably. False: damaged, received bytes dropped, start
-    /// at 0 again.
+    /// Verifies a fully received snapshot and publishes it durably. If it is corrupt, deletes it and returns false, so
+    /// the transfer must restart.
     /// </summary>
-    /// <exception cref="SyncFailedException">What reached the medium is unknown: the node must stop.</exception>
+    /// <exception cref="SyncFailedException">The data may not be on disk, so the node must stop.</exception>
     public bool TryPublishReceived(SnapshotDescriptor snapshot)
     {
         if (IsPublished(snapshot))
         {
-            return true; // The answer to an earlier call was lost.
+            return true; // An earlier call published it, but the reply was lost.
         }
 
         if (!_reception.TryComplete(snapshot))
@@ -167,7 +172,9 @@ public sealed class SnapshotStore
         return true;
     }
 
-    /// <summary>Whether the bytes received so far show a snapshot of files, which is never published.</summary>
+    /// <summary>
+    /// Whether the incoming snapshot is known to hold engine files. Such a snapshot is never published.
+    /// </summary>
     public bool IsReceivingFiles(SnapshotDescriptor snapshot) => _reception.HoldsFiles(snapshot);
 
     /// <summary>Opens the body of a completely received snapshot; it is verified as it is read.</summary>
@@ -182,7 +189,7 @@ public sealed class SnapshotStore
     public void PublishWithoutBody(EntryId lastIncluded, Membership membership) =>
         PublishWithoutBody(_reception.BytesPath, lastIncluded, membership);
 
-    /// <summary>A snapshot turned out damaged: it is no longer one, and its file is kept under another name.</summary>
+    /// <summary>Withdraws a corrupt snapshot, and keeps its file under another name.</summary>
     public void SetAside(SnapshotDescriptor snapshot)
     {
         if (HoldsFiles(snapshot))
@@ -199,11 +206,11 @@ public sealed class SnapshotStore
         SetAside(SnapshotFormat.NameOf(Group, snapshot.LastIncluded));
     }
 
-    /// <summary>Gives up what was received of a snapshot so far and frees its room.</summary>
+    /// <summary>Deletes the partly or fully received snapshot.</summary>
     public void DropReceived() => _reception.Drop();
 
     /// <summary>Deletes snapshots older than the newest and leftovers of writes and transfers.</summary>
-    /// <param name="inUse">One that is being sent: kept as well, if it is stored here.</param>
+    /// <param name="inUse">A snapshot that is being sent, and is therefore kept too.</param>
     public void DeleteOld(SnapshotDescriptor? inUse = null)
     {
         SnapshotDescriptor newest;
@@ -246,7 +253,7 @@ public sealed class SnapshotStore
         Disk.SyncDirectory(_directory);
     }
 
-    /// <summary>A synced file becomes a snapshot.</summary>
+    /// <summary>Publishes a synced file as a snapshot by renaming it durably.</summary>
     internal void Publish(string from, SnapshotDescriptor snapshot)
     {
         Disk.Rename(from, PathOf(snapshot));
@@ -259,7 +266,7 @@ public sealed class SnapshotStore
                 DropFiles();
             }
 
-            // Another one of the same place in the log is the same state, but not the same bytes.
+            // Replace any snapshot with the same last entry: it had the same file name, but possibly different bytes.
             _published =
             [
                 .. _published.Where(other => other.LastIncluded != snapshot.LastIncluded)
@@ -268,7 +275,10 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>The file loses its name, so that neither a crash nor an earlier release finds it.</summary>
+    /// <summary>
+    /// Publishes a snapshot of engine files. The file is unlinked and kept open, so that neither crash recovery nor an
+    /// earlier release finds it.
+    /// </summary>
     internal void PublishFiles(string from, SnapshotDescriptor snapshot)
     {
         var file = Disk.Open(from, create: false);
@@ -289,7 +299,7 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>The writer is done, one way or the other: another may begin.</summary>
+    /// <summary>Records that the current writer has finished or failed, so that another may start.</summary>
     internal void Finished()
     {
         lock (_gate)
@@ -369,7 +379,7 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>One damaged file is kept, the last one.</summary>
+    /// <summary>Renames a corrupt file for inspection, and deletes any that was kept before.</summary>
     private void SetAside(string name)
     {
         var prefix = name[..9];

@@ -67,7 +67,7 @@ public sealed class SnapshotWriter : IDisposable
     }
 
     /// <summary>Syncs, renames, syncs the directory. When it returns, the snapshot survives a power failure.</summary>
-    /// <exception cref="SyncFailedException">What reached the medium is unknown: the node must stop.</exception>
+    /// <exception cref="SyncFailedException">The data may not be on disk, so the node must stop.</exception>
     public SnapshotDescriptor Publish()
     {
         ObjectDisposedException.ThrowIf(_isDone, this);

@@ -2,11 +2,17 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>A snapshot file that may be damaged. Unlike <see cref="SnapshotStore"/>, this changes nothing.</summary>
-/// <param name="LastIncluded">What the file's name says.</param>
+/// <summary>
+/// Gives read-only access to a snapshot file that may be corrupt. Unlike <see cref="SnapshotStore"/>, it changes
+/// nothing on disk.
+/// </summary>
+/// <param name="LastIncluded">The snapshot's last entry, according to the file name.</param>
 public sealed record StoredSnapshot(string Path, GroupId Group, EntryId LastIncluded)
 {
-    /// <summary>Includes the one that was set aside as damaged: a read may have failed only once.</summary>
+    /// <summary>
+    /// Lists the snapshot files, including one that was set aside as corrupt, since its read error may have been
+    /// transient.
+    /// </summary>
     public static IReadOnlyList<StoredSnapshot> List(IDisk disk, string directory, GroupId group)
     {
         var found = new List<StoredSnapshot>();

@@ -32,7 +32,10 @@ internal static class DamagedSegment
         }
     }
 
-    /// <summary>Each record's checksum gives a salt. It is the segment's if the next record gives the same.</summary>
+    /// <summary>
+    /// Recovers the salt of a segment whose header is lost. A salt can be derived from each record's checksum, and is
+    /// accepted if two consecutive records agree.
+    /// </summary>
     private static uint FindSalt(WalScan scan)
     {
         for (long offset = WalSegmentHeader.Bytes; offset < scan.FindWritten(); offset += 8)
@@ -50,7 +53,7 @@ internal static class DamagedSegment
             Crc32C.StartOf(record.Checksum, scan.Read(record.Offset, record.PaddedLength).Span[4..]);
     }
 
-    /// <summary>Gives zeros for the sectors that cannot be read, so that the records around them can.</summary>
+    /// <summary>Returns zeros for unreadable sectors, so that the records around them can still be read.</summary>
     private sealed class ZeroedWhereUnreadable(IDiskFile file) : IDiskFile
     {
         private const int SectorBytes = 4096;

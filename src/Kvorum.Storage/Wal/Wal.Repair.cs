@@ -2,32 +2,32 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>What is done with a log that does not open.</summary>
+/// <summary>Salvage and repair of a log that fails to open because it is corrupt.</summary>
 public sealed partial class Wal
 {
-    /// <summary>Reads what is left of a log that does not open. Changes nothing on disk.</summary>
+    /// <summary>Reads the intact prefix of a corrupt log. Changes nothing on disk.</summary>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static SalvagedLog Salvage(IDisk disk, string directory, WalOptions options, GroupId group) =>
         new WalSalvage(disk, new WalFiles(disk, directory, options), options, group).Read();
 
     /// <summary>
-    /// Makes a new log out of what was salvaged, durably. The damaged segments are moved to <paramref name="aside"/>,
-    /// in place of those of an earlier repair.
+    /// Durably creates a new log from the salvaged entries. The corrupt segments are moved to <paramref name="aside"/>,
+    /// replacing those of an earlier repair.
     /// </summary>
     /// <remarks>
-    /// A crash in between leaves a log that holds less, or none: the caller has given up the vote durably before.
+    /// A crash during this call can lose more of the log, so the caller must first give up the vote durably.
     /// </remarks>
     public static Wal Rebuild(
         IDisk disk, string directory, string aside, WalOptions options, GroupId group, SalvagedLog kept)
     {
-        kept = kept with { Entries = [.. kept.Entries] }; // They are read from the files that move.
+        kept = kept with { Entries = [.. kept.Entries] }; // Load the entries before their files are moved.
         new WalFiles(disk, directory, options).SetAside(aside);
         return Fill(disk, directory, options, group, new MendedLog(kept.HardState, kept.LogStart, kept.Entries));
     }
 
     /// <summary>
-    /// Writes a mended log into a directory of its own, durably; what an interrupted attempt left there goes first. The
-    /// damaged log stays as it is.
+    /// Durably writes a repaired log to a separate directory, after clearing any leftovers of an interrupted attempt.
+    /// The corrupt log is not changed.
     /// </summary>
     public static void WriteMended(
         IDisk disk, string directory, WalOptions options, GroupId group, MendedLog mended)
@@ -41,15 +41,15 @@ public sealed partial class Wal
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            DeleteAll(disk, directory); // A full disk must not stay full because of the attempt.
+            DeleteAll(disk, directory); // Free the space that the failed attempt used.
             throw;
         }
     }
 
     /// <summary>
-    /// What can be read of a damaged log, when its end and its hard state are certain. Changes nothing.
+    /// Reads the intact ranges of a corrupt log, if its end, term and vote can be verified. Changes nothing on disk.
     /// </summary>
-    /// <returns>Null when something may be missing behind the damage.</returns>
+    /// <returns>Null if records may be missing from the log's end.</returns>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static BrokenLog? ReadBroken(IDisk disk, string directory, WalOptions options, GroupId group) =>
         new WalRuns(disk, new WalFiles(disk, directory, options), options, group).Read();
@@ -82,7 +82,7 @@ public sealed partial class Wal
                 if (bytes >= RecordBodyBytesMax)
                 {
                     wal.Append(group, [.. record]);
-                    wal.Sync(); // Bounds what waits; nobody acknowledges any of it.
+                    wal.Sync(); // This sync only bounds the write buffer.
                     (record, bytes) = ([], 0);
                 }
             }

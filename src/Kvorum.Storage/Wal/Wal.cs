@@ -20,14 +20,17 @@ public sealed record WalOptions
     internal long FirstSegmentBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// Takes a torn tail for damage too: something of this log was found damaged before, so the end may be rot.
+    /// Whether to treat a torn tail as corruption. Set it if corruption was found earlier, since that can look like a
+    /// torn write.
     /// </summary>
     public bool RefusesTornTail { get; init; }
 
-    /// <summary>Name of the cluster, in every segment header: a foreign segment is refused.</summary>
+    /// <summary>
+    /// The cluster's id. Every segment header contains it, so that another cluster's segment is refused.
+    /// </summary>
     public required ulong ClusterId { get; init; }
 
-    /// <summary>Name of the node, in every segment header.</summary>
+    /// <summary>The node's id, which every segment header contains.</summary>
     public required NodeId Node { get; init; }
 
     internal long SegmentBytesOf(ulong sequence) =>
@@ -36,19 +39,26 @@ public sealed record WalOptions
 
 /// <summary>What the log held for one group when it was opened.</summary>
 /// <param name="LogStart">The entry just before the first one kept.</param>
-/// <param name="Entries">Verified; read from the segments on demand, by one thread, until the log is cut.</param>
+/// <param name="Entries">
+/// The verified entries. They are read from disk on demand, by one thread, and are valid until the log is truncated.
+/// </param>
 public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOnlyList<LogEntry> Entries);
 
-/// <summary>The write-ahead log of all groups of a node: append, one sync for many, cut below a snapshot.</summary>
+/// <summary>
+/// The write-ahead log, which stores Raft's persistent state: the term, the vote and the entries. It consists of
+/// preallocated segment files with checksummed records (docs/formats.md). The node's log writer appends Raft's writes
+/// and calls <see cref="Sync"/> before they are acknowledged. At startup, <see cref="Open"/> recovers them.
+/// </summary>
 /// <remarks>
-/// Append, Sync and CutBefore come from one thread; Read from any. Append only buffers; Sync writes everything
-/// buffered with one write per segment and one fdatasync. A failure of Sync other than a full disk leaves the log
-/// unusable: every later call throws.
+/// Append only buffers, and Sync writes the buffer with one write and one fdatasync per segment. One thread calls
+/// Append, Sync and CutBefore, and any thread may call Read. If Sync fails for any reason other than a full disk, every
+/// later call throws.
 /// </remarks>
 public sealed partial class Wal : IDisposable
 {
     /// <summary>
-    /// Entries beyond this many body bytes go into another record, so that reading a few does not check many.
+    /// The body size at which entries are split into another record, since reading one entry verifies its entire
+    /// record.
     /// </summary>
     private const int RecordBodyBytesMax = 256 * 1024;
 
@@ -60,7 +70,7 @@ public sealed partial class Wal : IDisposable
     private readonly SortedList<uint, IReadOnlyList<LogEntry>> _recovered;
     private readonly List<WalSegment> _segments;
 
-    /// <summary>Groups of which the batch has a record and no hard state behind it.</summary>
+    /// <summary>The groups whose records in the current batch are not yet followed by their term and vote.</summary>
     private readonly List<GroupId> _unstated = [];
     private long _segmentBytes;
     private ulong _deletable;
@@ -98,21 +108,22 @@ public sealed partial class Wal : IDisposable
         }
     }
 
-    /// <summary>Whether there was no log here before: on a directory that once had one, that is amnesia.</summary>
+    /// <summary>Whether the log was newly created. In a directory that once had a log, this means data loss.</summary>
     public bool WasCreated { get; }
 
     /// <summary>Bytes of all segments on disk.</summary>
     public long BytesOnDisk => Interlocked.Read(ref _segmentBytes) + _files.SpareBytes;
 
     /// <summary>
-    /// Bytes that may be appended before a segment must be created, the ready spare counted in. Writer's thread.
+    /// The bytes that can be appended without allocating a segment, including the preallocated spare. Read it on the
+    /// writer's thread.
     /// </summary>
     public long BytesAvailable => Math.Max(0, _batch.Room) + _files.SpareBytes;
 
     /// <summary>Whether <see cref="PrepareNextSegment"/> has work to do.</summary>
     public bool NeedsNextSegment => _files.NeedsSpare;
 
-    /// <summary>Opens the log, verifies all of it, cuts a torn tail, and refuses corruption.</summary>
+    /// <summary>Opens and verifies the log. A torn tail is truncated, and any other corruption throws.</summary>
     /// <exception cref="WalCorruptException">
     /// A record in the middle is damaged; nothing was changed on disk.
     /// </exception>
@@ -141,7 +152,7 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// What was found for <paramref name="group"/>; the caller takes it once, afterwards it is freed.
+    /// Returns the state recovered for <paramref name="group"/>. Only the first call returns the entries.
     /// </summary>
     public RecoveredLog TakeRecovered(GroupId group)
     {
@@ -162,7 +173,9 @@ public sealed partial class Wal : IDisposable
         _unstated.Remove(group);
     }
 
-    /// <summary>Buffers "the log of this group now starts after <paramref name="logStart"/> and is empty".</summary>
+    /// <summary>
+    /// Buffers a record that empties the group's log and restarts it after <paramref name="logStart"/>.
+    /// </summary>
     public void AppendReset(GroupId group, EntryId logStart)
     {
         ThrowIfUnusable();
@@ -208,8 +221,8 @@ public sealed partial class Wal : IDisposable
 
     /// <summary>Writes and syncs everything buffered. When it returns, all of it survives a power failure.</summary>
     /// <exception cref="IOException">
-    /// No room (<see cref="DiskErrors.IsFull"/>): what is not durable is still buffered, and Sync may be
-    /// called again. After any other failure the log is unusable.
+    /// The write failed. If the disk is full (<see cref="DiskErrors.IsFull"/>), the data stays buffered and Sync may be
+    /// retried. After any other failure the log is unusable.
     /// </exception>
     public void Sync()
     {
@@ -225,15 +238,15 @@ public sealed partial class Wal : IDisposable
         }
         catch (Exception e) when (e is not IOException full || !DiskErrors.IsFull(full))
         {
-            _failure = e; // What is on the medium is unknown now; only the next start can tell.
+            _failure = e; // The disk's contents are now unknown until the next recovery.
             throw;
         }
     }
 
     /// <summary>
-    /// Says that entries up to <paramref name="kept"/> are covered by a durable snapshot; deletes whole
-    /// segments that hold nothing else. Term and vote are carried over first, durably. Without room for that (see
-    /// <see cref="Sync"/>) the segments stay until the next sync.
+    /// Truncates the log up to <paramref name="kept"/>, which a durable snapshot must cover. It first writes a
+    /// checkpoint with the term and vote, and then deletes the segments that are no longer needed. If the disk is full,
+    /// they stay until a later <see cref="Sync"/> succeeds.
     /// </summary>
     public void CutBefore(GroupId group, EntryId kept)
     {
@@ -241,7 +254,7 @@ public sealed partial class Wal : IDisposable
         var state = GroupOf(group);
         if (kept.Index <= state.LogStart.Index)
         {
-            Sync(); // Perhaps a cut for whose checkpoint there was no room.
+            Sync(); // Finish any earlier truncation that found the disk full.
             return;
         }
 
@@ -257,9 +270,9 @@ public sealed partial class Wal : IDisposable
         var needed = _index.LowestSegment(otherwise: _segments[^1].Sequence);
         if (needed > lowest)
         {
-            // All that older segments alone may know. The number of the first segment comes with the last of them,
-            // because a torn batch leaves a prefix: the old segments are given up only when every group's checkpoint is
-            // there.
+            // Checkpoint every group, since its state may exist only in the old segments. Only the final checkpoint
+            // names the new first segment. A torn write leaves a prefix, so the old segments stay in the log unless all
+            // are durable.
             foreach (var (other, otherState) in _groups)
             {
                 AppendCheckpoint(new GroupId(other), otherState, lowest);
@@ -274,10 +287,8 @@ public sealed partial class Wal : IDisposable
     /// <summary>
     /// Reads durable entries from <paramref name="from"/> on: at least one, then up to <paramref name="bytesMax"/>.
     /// </summary>
-    /// <returns>Empty when <paramref name="from"/> was cut or is past the end.</returns>
-    /// <exception cref="WalCorruptException">
-    /// A record that was whole when it was written or recovered is not any more.
-    /// </exception>
+    /// <returns>An empty list if <paramref name="from"/> was truncated or is past the end.</returns>
+    /// <exception cref="WalCorruptException">A record has become corrupt since it was written or recovered.</exception>
     public IReadOnlyList<LogEntry> Read(GroupId group, LogIndex from, int bytesMax)
     {
         ThrowIfUnusable();
@@ -307,13 +318,15 @@ public sealed partial class Wal : IDisposable
         }
         catch (SyncFailedException e)
         {
-            _failure = e; // The disk lost bytes; a full disk (any other exception) costs only this attempt.
+            _failure = e; // A failed sync is fatal. Other errors, such as a full disk, only fail this attempt.
             throw;
         }
     }
 
-    /// <summary>Closes in order: a durable mark says that everything before it was durable.</summary>
-    /// <remarks>What was appended but not synced is given up: nobody was told that it is stored.</remarks>
+    /// <summary>Closes the log cleanly, with a final record that proves that all earlier ones were durable.</summary>
+    /// <remarks>
+    /// Records that were appended but not synced are discarded, which is safe because they were never acknowledged.
+    /// </remarks>
     public void Dispose()
     {
         if (_isDisposed)
@@ -327,7 +340,7 @@ public sealed partial class Wal : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // Without the mark the next start recovers as after a crash.
+            // Without the final record, the next startup recovers as after a crash.
         }
         finally
         {
@@ -340,8 +353,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Any step may find the disk full: a copy-on-write file system needs space even to overwrite zeros. The next call
-    /// resumes in the newest segment, and writes the same bytes to the same offsets.
+    /// Writes and syncs the batch. Any step may find the disk full, since a copy-on-write file system needs space even
+    /// to overwrite zeros. A retry resumes in the newest segment, and writes the same bytes to the same offsets.
     /// </summary>
     private void WriteBatch()
     {
@@ -423,8 +436,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// A batch ends with term and vote, although they are in the log already: whatever in front of it is damaged later,
-    /// the node knows that it promised nothing since (docs/formats.md, Mending).
+    /// Ends the batch with the current term and vote, even if they are unchanged. If an earlier record is later
+    /// corrupted, this proves that no vote was lost with it (docs/formats.md, Mending).
     /// </summary>
     private void RepeatHardStates()
     {
@@ -463,7 +476,7 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// The full segment is durable: makes the next one, and only then says in the full one that it exists.
+    /// Creates the next segment, and only then seals the full one, so that a seal proves that a successor exists.
     /// </summary>
     private void Roll(in WalSegmentHeader header)
     {
@@ -540,7 +553,7 @@ public sealed partial class Wal : IDisposable
     }
 }
 
-/// <summary>A damaged record that is not a torn tail: the node must not vote with what is left.</summary>
+/// <summary>A corrupt record that is not a torn tail. The node must not vote with the remaining log.</summary>
 public sealed class WalCorruptException : IOException
 {
     public WalCorruptException(string file, long offset, string expected, string found)

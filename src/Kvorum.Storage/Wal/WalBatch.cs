@@ -3,17 +3,18 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Records that wait for the next sync, encoded as they will lie on disk: one buffer, one part per segment.
+/// Buffers the records for the next sync in their on-disk format. It has one buffer, with one part per segment.
 /// </summary>
 /// <remarks>
-/// Everything a record needs (place, horizon, chain) is known when it is appended, so a sync only writes.
+/// A record's offset, durable horizon and checksum chain are known when it is appended, so a sync only has to write the
+/// bytes.
 /// </remarks>
 internal sealed class WalBatch
 {
-    /// <summary>The most that may wait for one sync, in bytes.</summary>
+    /// <summary>The maximum size of a batch, in bytes.</summary>
     public const int BytesMax = 256 * 1024 * 1024;
 
-    /// <summary>A buffer that grew beyond this for one large batch is given back afterwards.</summary>
+    /// <summary>A buffer that has grown beyond this size is released after its batch.</summary>
     private const int KeptBytesMax = 16 * 1024 * 1024;
 
     private const int FirstBytes = 16 * 1024;
@@ -34,15 +35,15 @@ internal sealed class WalBatch
 
     public int Length => _length;
 
-    /// <summary>What the batch will look like, segment by segment, in order; the first may be empty.</summary>
+    /// <summary>The batch's parts, one per segment, in order. The first may be empty.</summary>
     public List<WalPart> Parts => _parts;
 
-    /// <summary>What readers may see once the batch is durable, in order.</summary>
+    /// <summary>The updates to apply to the index, in order, once the batch is durable.</summary>
     public List<WalChange> Changes => _changes;
 
     public ReadOnlySpan<byte> BytesOf(WalPart part) => _buffer.AsSpan(part.BufferStart, part.Length);
 
-    /// <summary>Bytes that records may still take in the segment the batch ends in.</summary>
+    /// <summary>The bytes left for records in the batch's last segment.</summary>
     public long Room => _parts[^1].Room;
 
     /// <summary>Reserves a record; the caller fills the returned body and then calls <see cref="Finish"/>.</summary>
@@ -89,7 +90,7 @@ internal sealed class WalBatch
         }
     }
 
-    /// <summary>The batch is durable: the next one starts where it ended.</summary>
+    /// <summary>Starts a new batch where this one ended. Call it once this batch is durable.</summary>
     public void Restart()
     {
         var last = _parts[^1];
@@ -103,7 +104,7 @@ internal sealed class WalBatch
         }
     }
 
-    /// <summary>Gives up what waits, as if it had never been appended.</summary>
+    /// <summary>Discards the buffered records.</summary>
     public void Abandon()
     {
         var start = _parts[0];
@@ -113,7 +114,7 @@ internal sealed class WalBatch
         _length = 0;
     }
 
-    /// <summary>Writes the header in front of the body, the checksum included, and returns it.</summary>
+    /// <summary>Writes a record's header, including its checksum, and returns the checksum.</summary>
     public static uint Seal(Span<byte> record, WalRecordHeader header, uint salt)
     {
         header.Write(record);
@@ -153,14 +154,14 @@ internal sealed class WalBatch
     }
 }
 
-/// <summary>The share of a batch that goes into one segment.</summary>
+/// <summary>The part of a batch that goes into one segment.</summary>
 internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset, uint salt, uint chain)
 {
     public ulong Sequence => sequence;
 
     public long SegmentBytes => segmentBytes;
 
-    /// <summary>Where the part starts in the segment: everything below is durable when it is written.</summary>
+    /// <summary>The part's offset in the segment. All earlier bytes are durable before the part is written.</summary>
     public long FileOffset => fileOffset;
 
     public uint Salt => salt;
@@ -180,10 +181,12 @@ internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset
 
     public long End => FileOffset + Length;
 
-    /// <summary>Bytes left for records; room for the sealed record is kept.</summary>
+    /// <summary>
+    /// The bytes left for records, excluding the space reserved for the record that seals the segment.
+    /// </summary>
     public long Room => SegmentBytes - End - WalRecordHeader.Bytes;
 }
 
-/// <summary>A record of the batch that changes what readers find.</summary>
+/// <summary>A record of the batch that requires an update of the index.</summary>
 internal readonly record struct WalChange(
     GroupId Group, WalRecordType Type, LogIndex First, int Count, WalPart Part, uint Offset, int PaddedLength);

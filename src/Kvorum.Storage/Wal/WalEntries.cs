@@ -14,7 +14,7 @@ internal static class WalEntries
         }
     }
 
-    /// <summary>Whether the body holds what its header says.</summary>
+    /// <summary>Whether the body holds exactly the entries that the record's header describes.</summary>
     public static bool IsWellFormed(in WalRecordHeader record, ReadOnlyMemory<byte> body) =>
         record.Count > 0 && TryDecode(body, record.First, record.Count, output: null);
 

@@ -2,7 +2,9 @@ using System.Buffers;
 
 namespace Kvorum.Storage;
 
-/// <summary>Makes segment files: zero-filled, synced, under their name only when complete.</summary>
+/// <summary>
+/// Creates and deletes segment files. A new file is zero-filled and synced before it gets its final name.
+/// </summary>
 /// <remarks>
 /// The writer calls <see cref="Create"/>, one other thread may call <see cref="PrepareSpare"/>; the lock covers only
 /// the hand-over of the finished spare.
@@ -15,14 +17,17 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     /// </summary>
     private const int ZeroBytesPerWrite = 64 * 1024;
 
-    private static readonly byte[] Zeros = new byte[ZeroBytesPerWrite]; // Nobody writes into it.
+    private static readonly byte[] Zeros = new byte[ZeroBytesPerWrite]; // Never modified.
 
     /// <summary>
-    /// And synced in pieces of this size, so that the log's own syncs never wait for a whole segment.
+    /// The bytes of zeros per sync, so that the log's own syncs never wait for an entire segment to be flushed.
     /// </summary>
     private const int ZeroBytesPerSync = 8 * 1024 * 1024;
 
-    /// <summary>The spare is filled beside the log's own syncs, each of which can wait for one such piece.</summary>
+    /// <summary>
+    /// The bytes of zeros per sync for the spare segment. It is filled concurrently with log syncs, which may wait for
+    /// this much data.
+    /// </summary>
     private const int SpareBytesPerSync = 1024 * 1024;
 
     private const string SpareName = "spare";
@@ -61,7 +66,10 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
 
     public string PathOf(string name) => Path.Combine(directory, name);
 
-    /// <summary>Removes what an interrupted start or roll left; a spare that is whole stays.</summary>
+    /// <summary>
+    /// Deletes the temporary files of an interrupted startup or segment rotation, and the spare segment unless it is
+    /// intact.
+    /// </summary>
     /// <param name="newest">The log's newest segment; 0 for a new log.</param>
     public void CleanUp(ulong newest)
     {
@@ -84,7 +92,9 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
     }
 
-    /// <summary>Makes the spare if there is none; when it fails nothing but the attempt is lost.</summary>
+    /// <summary>
+    /// Preallocates the spare segment if there is none. A failure leaves the existing segments unchanged.
+    /// </summary>
     public void PrepareSpare()
     {
         lock (_gate)
@@ -117,8 +127,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     }
 
     /// <summary>
-    /// Zero-fills a file for the segment that <paramref name="header"/> describes, or takes the spare. When it fails
-    /// for want of room, nothing but the attempt is lost; what was made before is kept for the next one.
+    /// Prepares a zero-filled file for a segment, using the spare if possible. If the disk is full, the call can be
+    /// retried, and files prepared earlier are kept.
     /// </summary>
     public void MakeReady(in WalSegmentHeader header)
     {
@@ -176,7 +186,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         disk.SyncDirectory(directory);
     }
 
-    /// <summary>Moves all segments into <paramref name="aside"/>, durably, in place of what was there.</summary>
+    /// <summary>Durably moves all segments into <paramref name="aside"/>, replacing its contents.</summary>
     public void SetAside(string aside)
     {
         disk.CreateDirectory(aside);
@@ -197,7 +207,9 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         disk.SyncDirectory(directory);
     }
 
-    /// <returns>Whether the file is ready. An outgrown spare is taken, too, and must be filled again.</returns>
+    /// <returns>
+    /// Whether the file is ready. A spare of an outdated size is also taken, but must be filled again.
+    /// </returns>
     private bool TryTakeSpare(ulong sequence, long size, string name)
     {
         lock (_gate)
@@ -208,7 +220,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
                 return false;
             }
 
-            // Out of the way of the next spare, which may be ready before this one has a header.
+            // Rename it now, because the next spare may be ready before this one has a header.
             disk.Rename(PathOf(SpareName), PathOf(name));
             _hasSpare = false;
             return size == _spareBytes;
@@ -240,7 +252,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
         catch (IOException)
         {
-            // A full disk must not stay full because of the attempt.
+            // Free the space that the failed attempt used.
             TryDelete(path);
             throw;
         }
@@ -254,7 +266,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
         catch (IOException)
         {
-            // The failure that is already on its way says more; the next start removes the file.
+            // Do not hide the original exception. The next startup deletes the file.
         }
     }
 
@@ -285,7 +297,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            return false; // It holds nothing, so it must not keep the node from starting.
+            return false; // A spare holds no data, so a read error must not prevent startup.
         }
         finally
         {

@@ -2,13 +2,13 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Log index → durable record, for all groups. Any thread.</summary>
+/// <summary>Maps log indexes to the locations of durable records, for all groups. Thread-safe.</summary>
 internal sealed class WalIndex
 {
     private readonly Lock _gate = new();
     private readonly SortedList<uint, WalLocations> _groups = [];
 
-    /// <summary>An entries record became durable: it follows the group's records or replaces their tail.</summary>
+    /// <summary>Adds a durable record of entries, which extends the group's log or replaces its tail.</summary>
     public void Add(GroupId group, in WalLocation location)
     {
         lock (_gate)
@@ -17,7 +17,7 @@ internal sealed class WalIndex
         }
     }
 
-    /// <summary>The group's log is empty.</summary>
+    /// <summary>Removes all of the group's entries.</summary>
     public void Reset(GroupId group)
     {
         lock (_gate)
@@ -26,7 +26,7 @@ internal sealed class WalIndex
         }
     }
 
-    /// <summary>Forgets entries up to <paramref name="kept"/>.</summary>
+    /// <summary>Removes the entries up to <paramref name="kept"/>.</summary>
     public void Cut(GroupId group, LogIndex kept)
     {
         lock (_gate)
@@ -42,7 +42,7 @@ internal sealed class WalIndex
     {
         lock (_gate)
         {
-            // The records of a group lie in rising segments: a later index is never in an earlier segment.
+            // A later index is never in an earlier segment, so only each group's first record matters.
             foreach (var records in _groups.Values)
             {
                 if (records.Items.Count > 0)
@@ -73,7 +73,7 @@ internal sealed class WalIndex
             long bytes = 0;
             for (var i = held.Find(from); i >= 0 && i < records.Count && bytes < bytesMax; i++)
             {
-                // The front of the first record is skipped by the reader; its size does not count.
+                // Do not count the first record's size, since the reader may skip most of it.
                 bytes += found.Count == 0 ? 1 : records[i].PaddedLength;
                 records[i].Segment.Lease();
                 found.Add(records[i]);
@@ -83,7 +83,9 @@ internal sealed class WalIndex
         return found;
     }
 
-    /// <summary>Takes no lock: for recovery, before other threads know this index.</summary>
+    /// <summary>
+    /// Returns a group's locations without locking. Outside this class, use it only during single-threaded recovery.
+    /// </summary>
     public WalLocations Of(GroupId group)
     {
         if (!_groups.TryGetValue(group.Value, out var records))

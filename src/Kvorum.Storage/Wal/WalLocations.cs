@@ -4,7 +4,9 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>A stretch of a segment with consecutive entries of a group, and which of them still count.</summary>
+/// <summary>
+/// A byte range of a segment that holds consecutive entries of one group. The count excludes overwritten entries.
+/// </summary>
 internal readonly record struct WalLocation(
     LogIndex First, int Count, WalSegment Segment, uint Offset, int PaddedLength)
 {
@@ -14,17 +16,20 @@ internal readonly record struct WalLocation(
         new(record.First, record.Count, segment, record.Offset, record.PaddedLength);
 }
 
-/// <summary>Where the consecutive entries of one group lie. Not thread-safe.</summary>
+/// <summary>The disk locations of one group's consecutive entries. Not thread-safe.</summary>
 internal sealed class WalLocations
 {
-    /// <summary>Small records share an item up to this size, so that the list grows with bytes, not writes.</summary>
+    /// <summary>
+    /// Small records are merged into one location up to this size, so that the list grows with the log's size rather
+    /// than the number of writes.
+    /// </summary>
     private const int SharedBytesMax = 32 * 1024;
 
     private readonly List<WalLocation> _items = [];
 
     public IReadOnlyList<WalLocation> Items => _items;
 
-    /// <summary>The first entry that counts, if there is one.</summary>
+    /// <summary>The index of the first retained entry, if there is one.</summary>
     public LogIndex First { get; private set; }
 
     public int Count => _items.Count == 0 ? 0 : (int)_items[^1].Last.Next.CountSince(First);
@@ -32,7 +37,7 @@ internal sealed class WalLocations
     /// <summary>Whether entries from <paramref name="first"/> on would leave no gap.</summary>
     public bool Reaches(LogIndex first) => _items.Count == 0 || first <= _items[^1].Last.Next;
 
-    /// <summary>A record follows the others or replaces their tail.</summary>
+    /// <summary>Adds a record that extends the entries or replaces their tail.</summary>
     public void Add(in WalLocation record)
     {
         if (_items is [.., var last] && last.Last.Next == record.First && last.Segment == record.Segment
@@ -62,19 +67,24 @@ internal sealed class WalLocations
 
     public void Clear() => _items.Clear();
 
-    /// <summary>Forgets entries up to <paramref name="kept"/>.</summary>
+    /// <summary>Removes the entries up to <paramref name="kept"/>.</summary>
     public void Cut(LogIndex kept)
     {
         _items.RemoveAll(item => item.Last <= kept);
         First = LogIndex.Max(First, kept.Next);
     }
 
-    /// <summary>The place in <see cref="Items"/> of an entry; negative when it is not there.</summary>
+    /// <summary>
+    /// Returns the position in <see cref="Items"/> of the location that holds an entry; negative if there is none.
+    /// </summary>
     public int Find(LogIndex index) => index < First
         ? -1
         : System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_items).BinarySearch(new Holding(index));
 
-    /// <summary>The entries as of now, read on demand for as long as their files keep their names.</summary>
+    /// <summary>
+    /// Returns the current entries as a list that reads from disk on demand. It is valid until the files are moved or
+    /// deleted.
+    /// </summary>
     public IReadOnlyList<LogEntry> ToEntries(IDisk disk, GroupId group)
     {
         var copy = new WalLocations { First = First };

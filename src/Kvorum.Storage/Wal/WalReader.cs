@@ -3,7 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Reads entries back from their records. Every record is checked again: bits rot after recovery too.
+/// Reads entries from their records. Every read verifies the checksums, because corruption can also occur after
+/// recovery.
 /// </summary>
 internal static class WalReader
 {
@@ -33,8 +34,10 @@ internal static class WalReader
         return entries;
     }
 
-    /// <summary>The entries of a location that still count; records of other types and groups lie between.</summary>
-    /// <param name="buffer">Receives the records, and so the payloads; null for a new one.</param>
+    /// <summary>
+    /// Reads a location's entries, skipping overwritten ones and the records of other types and groups.
+    /// </summary>
+    /// <param name="buffer">The buffer to read into, which the payloads will reference; null to allocate one.</param>
     public static List<LogEntry> Read(IDiskFile file, GroupId group, in WalLocation location, byte[]? buffer = null)
     {
         var entries = new List<LogEntry>(location.Count);
@@ -56,7 +59,7 @@ internal static class WalReader
             rest = rest[head.PaddedLength..];
         }
 
-        // A later record may have replaced the end of the last one.
+        // Drop trailing entries that a later record has overwritten.
         entries.RemoveRange(location.Count, entries.Count - location.Count);
         return entries;
     }

@@ -4,7 +4,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>What a record says. Stable numbers: they are on disk (docs/formats.md, "Record").</summary>
+/// <summary>The type of a record. The values are part of the disk format (docs/formats.md, "Record").</summary>
 internal enum WalRecordType : byte
 {
     Entries = 1,
@@ -15,7 +15,10 @@ internal enum WalRecordType : byte
     Closed = 6,
 }
 
-/// <summary>The fixed front of a record.</summary>
+/// <summary>
+/// The fixed-size header of a record. The horizon is the offset up to which the segment was durable when the record was
+/// written.
+/// </summary>
 /// <remarks>
 /// <code>
 /// 0        4        8     9        12      16       24       28       32       36      40        48
@@ -37,11 +40,11 @@ internal readonly record struct WalRecordHeader(
     public const int Bytes = 48;
 
     /// <summary>
-    /// The largest record, so that a damaged length cannot ask for more; one entry is at most some MiB.
+    /// The maximum size of a record, which bounds the read that a corrupt length can cause. Any single entry fits.
     /// </summary>
     public const int LengthMax = 64 * 1024 * 1024;
 
-    /// <summary>Header, body and padding.</summary>
+    /// <summary>The record's total size: header, body and padding.</summary>
     public int PaddedLength => Pad(Length);
 
     public static int Pad(int length) => (length + 7) & ~7;
@@ -105,12 +108,12 @@ internal readonly record struct WalRecordHeader(
         return true;
     }
 
-    /// <summary>Whether the record that starts <paramref name="record"/> has the checksum its header names.</summary>
+    /// <summary>Whether the record at the start of <paramref name="record"/> matches this header's checksum.</summary>
     public bool Matches(uint salt, ReadOnlySpan<byte> record) =>
         Crc32C.Of(salt, record[4..PaddedLength]) == Checksum;
 }
 
-/// <summary>The small bodies: hard state, entry ids, checkpoints.</summary>
+/// <summary>Encodes and decodes the fixed-size record bodies: hard state, entry ids and checkpoints.</summary>
 internal static class WalBodies
 {
     public const int HardStateBytes = 17;

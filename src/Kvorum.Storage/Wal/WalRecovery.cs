@@ -2,7 +2,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>What one group's records add up to.</summary>
+/// <summary>The current state of one group's log.</summary>
 internal sealed class WalGroup
 {
     public HardState HardState { get; set; }
@@ -14,9 +14,11 @@ internal sealed class WalGroup
     public LogIndex End { get; set; }
 }
 
-/// <summary>Reads all segments, decides between a torn tail and corruption, and adds the records up.</summary>
+/// <summary>
+/// Recovers the log at startup: reads all segments, distinguishes a torn tail from corruption, and replays the records.
+/// </summary>
 /// <remarks>
-/// Two steps: <see cref="Read"/> changes nothing on disk, so that a refusal leaves everything as it was.
+/// <see cref="Read"/> changes nothing on disk, so a corrupt log stays untouched. Only <see cref="Repair"/> writes.
 /// </remarks>
 internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options)
 {
@@ -26,7 +28,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
 
     public SortedList<uint, WalGroup> Groups { get; } = [];
 
-    /// <summary>Entries per group until the owner takes them.</summary>
+    /// <summary>The recovered entries of each group, until the caller takes them.</summary>
     public SortedList<uint, IReadOnlyList<LogEntry>> Entries { get; } = [];
 
     public WalIndex Index { get; } = new();
@@ -34,7 +36,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     /// <summary>The segments of the log, oldest first; empty for a new log.</summary>
     public IReadOnlyList<WalScan> Scans => _scans;
 
-    /// <summary>Reads and checks everything.</summary>
+    /// <summary>Reads, verifies and replays all segments.</summary>
     /// <exception cref="WalCorruptException">Something durable is damaged or missing.</exception>
     public void Read()
     {
@@ -59,7 +61,9 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
         }
     }
 
-    /// <summary>Brings the files to a state that appends may build on.</summary>
+    /// <summary>
+    /// Prepares the files for appending: clears a torn tail and finishes any interrupted rotation or deletion.
+    /// </summary>
     /// <remarks>
     /// A killed process leaves names and bytes that are visible but not durable. Each is synced before anything relies
     /// on it: the newest segment's name before the seal that announces it, a checkpoint before the deletion it allows.
@@ -85,7 +89,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
         }
     }
 
-    /// <summary>Says durably that the segment after <paramref name="scan"/> exists.</summary>
+    /// <summary>Seals a segment, which durably records that its successor exists.</summary>
     private static void WriteSealed(WalScan scan)
     {
         WriteSealed(scan.Segment, scan.End, scan.Chain);
@@ -119,7 +123,8 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     }
 
     /// <summary>
-    /// From the newest back to the lowest that belongs to the log: only a newer segment knows which that is.
+    /// Reads the segments from newest to oldest, because the newest checkpoint determines which segment is the log's
+    /// first.
     /// </summary>
     private void ReadSegments(List<ulong> sequences)
     {
@@ -205,8 +210,8 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     }
 
     /// <summary>
-    /// Writes the last batch again, zeros behind it, and syncs. Again, because after a failed sync the kernel may show
-    /// bytes that the medium never got; only a write makes it try them once more.
+    /// Rewrites the last batch, zeroes everything after it, and syncs. After a failed sync, the page cache may hold
+    /// bytes that never reached the disk, and only a new write marks them dirty again.
     /// </summary>
     private static void RewriteTail(WalScan scan)
     {

@@ -2,10 +2,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Every intact entry of a log, whatever is damaged around it. Changes nothing on disk.</summary>
+/// <summary>Finds every intact entry of a corrupt log, for offline salvage. Changes nothing on disk.</summary>
 /// <remarks>
-/// A node that starts must know its vote and the end of its log. This promises neither, and so can use more: entries
-/// behind damage, and those before a checkpoint whose segment still exists.
+/// Unlike recovery at startup, this need not establish the vote or the log's end. So it can also use entries after a
+/// corrupt range, and truncated entries whose segment still exists.
 /// </remarks>
 public sealed class WalRemains
 {
@@ -16,19 +16,21 @@ public sealed class WalRemains
     private readonly List<Run> _runs = [];
     private readonly List<string> _problems = [];
 
-    /// <summary>The run that the next record continues; null after damage.</summary>
+    /// <summary>The intact range that the next record extends; null after corruption.</summary>
     private Run? _open;
     private bool _isClosed;
 
     private WalRemains(IDisk disk, GroupId group) => (_disk, _group) = (disk, group);
 
-    /// <summary>Where the log ends, as far as its intact records tell.</summary>
+    /// <summary>The log's last index according to its intact records.</summary>
     public LogIndex LastSeen { get; private set; }
 
-    /// <summary>The log ends with the record of an orderly stop, and nothing after its last entry is damaged.</summary>
+    /// <summary>
+    /// Whether the log ends with the record of a clean shutdown, and nothing after its last entry is corrupt.
+    /// </summary>
     public bool IsEndKnown => _isClosed && (_open is not null || _problems.Count == 0);
 
-    /// <summary>The first damaged places, a sentence each.</summary>
+    /// <summary>The first corruptions found, with one sentence each.</summary>
     public IReadOnlyList<string> Problems => _problems;
 
     /// <param name="owner">Null accepts the node that the first intact header names.</param>
@@ -77,7 +79,7 @@ public sealed class WalRemains
         var (last, found) = (committed, Enumerable.Empty<LogEntry>());
         for (var i = 0; i < _runs.Count; i++)
         {
-            // A later run has replaced everything from its first entry on.
+            // A later range overwrites all entries from its first index on.
             var run = _runs[i];
             var end = _runs.Skip(i + 1).Select(later => later.First).Aggregate(run.End, LogIndex.Min);
             if (run.First > last.Index.Next || end <= last.Index.Next)
@@ -85,7 +87,8 @@ public sealed class WalRemains
                 continue;
             }
 
-            // After damage only terms tell what an entry follows, and one leader never replaces its own entries.
+            // After corruption, only the terms show whether a range continues the log: a leader never overwrites its
+            // own entries.
             var entries = run.Entries.ToEntries(_disk, _group);
             var next = (int)last.Index.Next.CountSince(run.First);
             var follows = (next > 0 ? entries[next - 1].Id : run.Previous) is { } previous
@@ -143,7 +146,8 @@ public sealed class WalRemains
             if (record.Type is WalRecordType.Sealed)
             {
                 (scan.IsSealed, scan.End) = (true, offset);
-                scan.Last = record with { Checksum = record.Previous }; // The next header names the record before it.
+                // The next segment's header links to the record before the seal.
+                scan.Last = record with { Checksum = record.Previous };
                 return;
             }
 

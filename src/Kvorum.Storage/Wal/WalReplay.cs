@@ -2,20 +2,20 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Adds checked records up, in order, to what each group's log is now.</summary>
+/// <summary>Replays verified records in order, to reconstruct each group's log.</summary>
 /// <remarks>
-/// A log that was cut begins in the middle: its first segments still speak of entries and states that were deleted.
-/// Until the checkpoint that allowed the deletion, records are only collected; there, every group's log must be whole,
-/// and from there on every record must fit.
+/// In a truncated log, the oldest records may depend on deleted segments. So checks are relaxed until the checkpoint
+/// that allowed the deletion. At that point every group's log must be complete, and each later record must be
+/// consistent with it.
 /// </remarks>
 internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex index, ulong firstSegment)
 {
     private bool _isWhole = firstSegment == 1;
 
-    /// <summary>Whether nothing is missing in front of what was added.</summary>
+    /// <summary>Whether the replayed state is complete, with nothing missing before it.</summary>
     public bool IsWhole => _isWhole;
 
-    /// <summary>Adds the records that a walk found whole.</summary>
+    /// <summary>Replays the records that the scan found intact.</summary>
     public void Add(WalScan scan)
     {
         for (long offset = WalSegmentHeader.Bytes; offset < scan.End;)
@@ -58,7 +58,8 @@ internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex inde
             return false;
         }
 
-        // What lies below the first entry seen is in segments that were deleted, and covered by a snapshot.
+        // A gap before the first entry seen is allowed: those entries were in deleted segments, which a snapshot
+        // covers.
         if (!list.Reaches(record.First) || !WalEntries.IsWellFormed(record, body))
         {
             return false;

@@ -3,24 +3,26 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Reads a damaged log around its damage, when the place where it ends is certain. Changes nothing on disk.
+/// Reads the intact ranges of a corrupt log, provided that its end can be verified. Changes nothing on disk.
 /// </summary>
 /// <remarks>
-/// Segments are never used again and a record names its place, so a whole record is the true one of its place, wherever
-/// it stands; what is read in one piece, record tied to record, is a run. The end is certain when the newest segment is
-/// there, the last run in it is followed by zeros only, and each place in front of it where no record is to be read was
-/// durable once. Anything less is for <see cref="WalSalvage"/>.
+/// Segments are never reused and each record contains its position, so an intact record can be trusted even after
+/// corruption. A range is a sequence of records linked by their checksums. The end is verified if the newest segment
+/// exists, only zeros follow its last range, and every gap before that was once durable. Otherwise
+/// <see cref="WalSalvage"/> applies.
 /// </remarks>
 internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, GroupId group)
 {
-    /// <summary>The search behind damage checks at most this many times the segment's bytes.</summary>
+    /// <summary>
+    /// Limits the bytes checksummed in the search for records after corruption, as a multiple of the segment's size.
+    /// </summary>
     private const int SearchFactorMax = 4;
 
     private readonly WalRecovery _recovery = new(disk, files, options);
     private readonly WalRunReplay _replay = new(disk, group);
     private readonly List<WalScan> _open = [];
 
-    /// <returns>Null when the end, or what was promised last, is not certain.</returns>
+    /// <returns>Null if the log's end, or its latest term and vote, cannot be verified.</returns>
     public BrokenLog? Read()
     {
         try
@@ -75,7 +77,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
         return true;
     }
 
-    /// <returns>False when what can be read contradicts itself, or the end is not certain.</returns>
+    /// <returns>False if the intact records are inconsistent, or the log's end cannot be verified.</returns>
     private bool Read(WalScan scan, bool isNewest)
     {
         var written = scan.FindWritten();
@@ -117,11 +119,11 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
 
             if (next < 0)
             {
-                // In an older segment the next header knows better; in the newest only zeros are an end.
+                // The next header verifies an older segment's end. The newest segment must end in zeros.
                 return !isNewest || (written <= offset && unprovenAt < 0);
             }
 
-            // A tear of the newest write, unless a later record proves that the place was durable.
+            // This gap may be a torn final write, unless a later record proves that it was durable.
             unprovenAt = isNewest ? Math.Max(unprovenAt, offset) : -1;
             _replay.Break();
             chain = null;
@@ -154,7 +156,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
     }
 }
 
-/// <summary>Adds records up for one group, anew behind each damaged place.</summary>
+/// <summary>Replays one group's records, and starts a new range after each corruption.</summary>
 internal sealed class WalRunReplay(IDisk disk, GroupId group)
 {
     private readonly List<LogRun> _earlier = [];
@@ -166,8 +168,8 @@ internal sealed class WalRunReplay(IDisk disk, GroupId group)
 
     private LogRun Run => new(_previous, _entries.ToEntries(disk, group));
 
-    /// <summary>The first segment begins.</summary>
-    /// <param name="isWhole">It is the first one there ever was, so the log began empty.</param>
+    /// <summary>Starts the replay at the oldest segment.</summary>
+    /// <param name="isWhole">Whether it is segment 1, so that the log started empty.</param>
     public void Begin(bool isWhole)
     {
         if (isWhole && !_hasBegun)
@@ -178,7 +180,7 @@ internal sealed class WalRunReplay(IDisk disk, GroupId group)
         _hasBegun = true;
     }
 
-    /// <summary>Something is missing here, nobody knows what.</summary>
+    /// <summary>Ends the current range at a gap, which may have held any records.</summary>
     public void Break()
     {
         _hasBegun = true;
@@ -222,7 +224,7 @@ internal sealed class WalRunReplay(IDisk disk, GroupId group)
         }
     }
 
-    /// <returns>Null when the log's end or its hard state is lost: both must stand behind the damage.</returns>
+    /// <returns>Null unless both the log's end and its hard state were found after the last gap.</returns>
     public BrokenLog? Finish() =>
         _hardState is { } state && (_entries.Count > 0 || _previous is not null)
             ? new BrokenLog(state, [.. _earlier, Run])
@@ -242,7 +244,7 @@ internal sealed class WalRunReplay(IDisk disk, GroupId group)
 
         if (_previous is null && (_entries.Count == 0 || record.First < _entries.First))
         {
-            // All before it is what is not known; the run begins here.
+            // The range starts here. Its predecessor is known only if a checkpoint named it.
             _previous = _logStart is { } start && start.Index.Next == record.First ? start : null;
         }
 
@@ -255,7 +257,7 @@ internal sealed class WalRunReplay(IDisk disk, GroupId group)
         _logStart = logStart;
         if (_entries.Count == 0)
         {
-            // What stands behind it is in what is missing, unless the log is known to be empty.
+            // The entries after the checkpoint's log start were in the gap, unless the log is known to be empty.
             return _previous is null || _previous == logStart;
         }
 

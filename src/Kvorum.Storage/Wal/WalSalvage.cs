@@ -2,31 +2,28 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>What is left of a damaged log, for one group. Never enough to vote with.</summary>
-/// <param name="HardState">
-/// The newest term seen in any whole record, and the vote in it when that was seen too.
-/// </param>
+/// <summary>The intact prefix of one group's corrupt log. A node must not vote based on it.</summary>
+/// <param name="HardState">The newest term in any intact record, and the vote in that term if one was found.</param>
 /// <param name="IsStartKnown">
-/// Whether <paramref name="LogStart"/> is proven; when not, the entries follow one another, but what came before them
-/// is not known.
+/// Whether <paramref name="LogStart"/> is verified. If not, the entries are consecutive, but their predecessor is
+/// unknown.
 /// </param>
 /// <param name="LogStart">The entry just before the first one kept.</param>
 /// <param name="Entries">Entries before the damage: this log as it was at an earlier moment.</param>
-/// <param name="LastSeen">The highest index in any whole record, also behind the damage; 0 when there is none.</param>
+/// <param name="LastSeen">
+/// The highest index in any intact record, even after the corruption; 0 if there is none.
+/// </param>
 public sealed record SalvagedLog(
     HardState HardState, bool IsStartKnown, EntryId LogStart, IReadOnlyList<LogEntry> Entries, LogIndex LastSeen)
 {
-    /// <summary>Nothing is left.</summary>
+    /// <summary>The result when nothing could be salvaged.</summary>
     public static SalvagedLog Nothing { get; } = new(default, false, EntryId.Start, [], LogIndex.Zero);
 }
 
-/// <summary>
-/// Reads what can be read of a log that does not open, oldest segment first, up to the first place that is not whole.
-/// Changes nothing on disk.
-/// </summary>
+/// <summary>Reads a corrupt log from its oldest segment up to the first corruption. Changes nothing on disk.</summary>
 /// <remarks>
-/// What it finds is a state this log was in at some earlier moment: a Raft log of its own right, only too old. Records
-/// behind the damage tell how much was lost, and nothing else.
+/// The result is an earlier state of the log, so it is a valid but outdated Raft log. Records after the corruption are
+/// used only to find the latest term and vote, and the extent of the loss.
 /// </remarks>
 internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options, GroupId group)
 {
@@ -80,11 +77,11 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
         }
         catch (WalCorruptException)
         {
-            // The records before the one that does not follow stand.
+            // The records before the break in the chain remain valid.
         }
     }
 
-    /// <summary>Adds the segment's records up, as far as they fit.</summary>
+    /// <summary>Replays the segment's records, and returns false at the first inconsistent one.</summary>
     private static bool TryReplay(WalReplay replay, WalScan scan)
     {
         try
@@ -98,7 +95,9 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
         }
     }
 
-    /// <summary>Looks at every whole record of the segment, wherever it is.</summary>
+    /// <summary>
+    /// Updates the highest term and index from every intact record of the segment, even after corruption.
+    /// </summary>
     private void See(WalScan scan)
     {
         for (var offset = WalSegmentHeader.Bytes; offset < scan.FindWritten();)

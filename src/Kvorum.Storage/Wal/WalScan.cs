@@ -1,6 +1,8 @@
 namespace Kvorum.Storage;
 
-/// <summary>A segment as it was found, read through a window: it may be larger than memory.</summary>
+/// <summary>
+/// The state of a scan of one segment. It reads through a fixed window, since a segment may not fit in memory.
+/// </summary>
 internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWindow window)
 {
     private long? _written;
@@ -12,20 +14,20 @@ internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWi
     /// <summary>The record before <see cref="End"/>; null when there is none.</summary>
     public WalRecordHeader? Last { get; set; }
 
-    /// <summary>Where the records end; a sealed record is not counted.</summary>
+    /// <summary>The offset after the last record, excluding the record that seals the segment.</summary>
     public long End { get; set; } = WalSegmentHeader.Bytes;
 
-    /// <summary>Checksum of the last record, of the header when there is none.</summary>
+    /// <summary>The checksum of the last record, or of the header if there is no record.</summary>
     public uint Chain => Last?.Checksum ?? segment.Salt;
 
     public bool IsSealed { get; set; }
 
     /// <summary>
-    /// The lowest segment that belongs to the log, by the last checkpoint in here; 0 when there is none.
+    /// The log's first segment according to this segment's last checkpoint; 0 if it has no checkpoint.
     /// </summary>
     public ulong FirstSegment { get; set; }
 
-    /// <summary>Where the last byte that is not zero ends. The first call reads the whole file.</summary>
+    /// <summary>Returns the offset after the last non-zero byte. The first call reads the entire file.</summary>
     public long FindWritten()
     {
         if (_written is { } known)
@@ -44,18 +46,20 @@ internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWi
         return written;
     }
 
-    /// <summary>Whether a header that belongs here stands at this place; see <see cref="IsWhole"/>.</summary>
+    /// <summary>
+    /// Reads a record header that is valid for this offset. <see cref="IsWhole"/> verifies the checksum.
+    /// </summary>
     public bool TryReadAt(long offset, out WalRecordHeader record) => WalRecordHeader.TryRead(
         Read(offset, WalRecordHeader.Bytes).Span, segment.Size - offset, segment.Sequence, (uint)offset, out record);
 
     public bool IsWhole(in WalRecordHeader record) =>
         record.Matches(segment.Salt, Read(record.Offset, record.PaddedLength).Span);
 
-    /// <summary>Valid until the next read.</summary>
+    /// <summary>Returns a record's body, which is valid until the next read.</summary>
     public ReadOnlyMemory<byte> BodyOf(in WalRecordHeader record) =>
         Read(record.Offset, record.Length)[WalRecordHeader.Bytes..];
 
-    /// <summary>Fewer bytes at the end of the file; valid until the next read.</summary>
+    /// <summary>Reads bytes of the segment, or fewer at its end. They are valid until the next read.</summary>
     public ReadOnlyMemory<byte> Read(long offset, int length) =>
         window.Read(segment.File, segment.Size, offset, length);
 }

@@ -5,7 +5,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The first bytes of a segment: whose it is, which one, and how it ties to the one before.</summary>
+/// <summary>A segment's header: its owner, its sequence number, and its link to the previous segment.</summary>
 /// <remarks>
 /// <code>
 /// 0       8       12      16      24      32       40      48       52        56        60       64
@@ -24,7 +24,7 @@ internal readonly record struct WalSegmentHeader(
     private static ReadOnlySpan<byte> Magic => "KVWAL01\0"u8;
 
     /// <summary>
-    /// Writes the header and returns its checksum: the salt and the first link of the segment's chain.
+    /// Writes the header and returns its checksum, which salts the records' checksums and starts their chain.
     /// </summary>
     public uint Write(Span<byte> output)
     {
@@ -46,7 +46,7 @@ internal readonly record struct WalSegmentHeader(
     /// <summary>Reads and checks the header at the start of a segment.</summary>
     /// <exception cref="WalCorruptException">It is damaged.</exception>
     /// <exception cref="DataDirectoryException">
-    /// It is whole, but of another cluster, node or version: no rot, and nothing to repair.
+    /// The header is intact but belongs to another cluster, node or version, so the log must not be repaired.
     /// </exception>
     public static WalSegmentHeader Read(
         string file, ReadOnlySpan<byte> input, long fileBytes, WalOptions options, ulong sequence, out uint checksum)
@@ -97,7 +97,9 @@ internal readonly record struct WalSegmentHeader(
     }
 }
 
-/// <summary>An open segment file. Readers lease it, so that cutting the log cannot close it under them.</summary>
+/// <summary>
+/// An open segment file. It is reference-counted, so that log truncation cannot close it during a read.
+/// </summary>
 internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint salt)
 {
     private readonly Lock _gate = new();
@@ -144,7 +146,7 @@ internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint
         }
     }
 
-    /// <summary>The segment left the log: closes the file as soon as nobody reads it.</summary>
+    /// <summary>Marks the segment as no longer in use, and closes the file once its last reader is done.</summary>
     public void Retire()
     {
         lock (_gate)

@@ -1,13 +1,16 @@
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Walks the records of one segment and judges the place where they end (docs/formats.md, "Opening").
+/// Verifies one segment's records, and decides whether they stop at its true end or at corruption (docs/formats.md,
+/// "Opening").
 /// </summary>
 /// <param name="scan">Receives the records.</param>
 /// <param name="next">The header of the segment after this one; null when this is the newest.</param>
 internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
 {
-    /// <summary>The search behind a damaged place checks at most this many times the segment's bytes.</summary>
+    /// <summary>
+    /// Limits the bytes checksummed in the search after an invalid record, as a multiple of the segment's size.
+    /// </summary>
     private const int SearchFactorMax = 4;
 
     private string Path => scan.Segment.File.Path;
@@ -31,10 +34,8 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
         }
     }
 
-    /// <summary>
-    /// Takes records as long as they are whole and fit; the first that does not is where the segment ends.
-    /// </summary>
-    /// <exception cref="WalCorruptException">A whole record does not follow the one before.</exception>
+    /// <summary>Advances the scan over the intact records, up to the first invalid one or the seal.</summary>
+    /// <exception cref="WalCorruptException">An intact record is not linked to its predecessor.</exception>
     public void Walk()
     {
         while (scan.TryReadAt(scan.End, out var record) && scan.IsWhole(record))
@@ -75,7 +76,8 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     }
 
     /// <summary>
-    /// Looks behind the end for a record that was made when the place where we stopped was already durable.
+    /// Throws if a later record proves that the invalid bytes were once durable, and so are corruption rather than a
+    /// torn write.
     /// </summary>
     private void SearchForProof()
     {
@@ -83,7 +85,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
         var budget = SearchFactorMax * scan.Segment.Size;
         for (var offset = scan.End + 8; offset < written; offset += 8)
         {
-            // A record may end in zeros, so it need not end before the last byte that is not zero.
+            // Only the record's start must precede the last non-zero byte, since a record may end in zeros.
             if (!scan.TryReadAt(offset, out var record) || record.Horizon <= scan.End)
             {
                 continue;
