@@ -3,10 +3,14 @@ using Kvorum.Server.Etcd.Snapshots;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>A moment of an archive as a temporary snapshot file, from which a restore continues as from any.</summary>
+/// <summary>
+/// Exports one point in time of an archive as a temporary snapshot file, which is then restored like any other.
+/// </summary>
 internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
 {
-    /// <summary>A killed restore leaves a part of it, which must not look like a backup.</summary>
+    /// <summary>
+    /// The snapshot's path. It ends in .tmp, so that the remains of a killed restore do not look like a backup.
+    /// </summary>
     public string FilePath => Path.Combine(scratch.Folder, "snapshot.tmp");
 
     public string Timeline { get; private set; } = "";
@@ -15,19 +19,19 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
 
     public long Time { get; private set; }
 
-    /// <summary>The archive has other timelines.</summary>
+    /// <summary>Whether the timeline was chosen automatically from several.</summary>
     public bool HasOthers { get; private set; }
 
-    /// <summary>Of any timeline: clients may have seen it.</summary>
+    /// <summary>The highest revision in any of the archive's timelines, which clients may have seen.</summary>
     public long HighestRevision { get; private set; }
 
-    /// <param name="node">The restore's files go on the disk of its data directory.</param>
+    /// <param name="node">The target node. Temporary files go on the same disk as its data directory.</param>
     public static ArchiveExport Create(
         ArchiveSource archive, Moment moment, ServerOptions node, CancellationToken cancel)
     {
         var period = archive.Locate(moment, ArchiveSource.Find, cancel);
         var hasOthers = archive.TimelineName is null && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
-        new RestoreTarget(node.DataPath, node.DataPath).Dispose(); // Fails before the long work, if it must.
+        new RestoreTarget(node.DataPath, node.DataPath).Dispose(); // Validate the target before the long replay.
         var parent = node.DataPath;
         while (!Directory.Exists(parent) && Path.GetDirectoryName(parent) is { } above)
         {
@@ -59,8 +63,8 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     }
 
     /// <summary>
-    /// An increase of the revision that passes every timeline by at least half a step. Whole steps let the nodes agree
-    /// on it, although the old cluster may still add to the archive between their restores.
+    /// Returns a revision increase that exceeds every timeline by at least half a step. Rounding to whole steps gives
+    /// all nodes the same value, even if the old cluster adds to the archive between their restores.
     /// </summary>
     public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
 

@@ -27,7 +27,7 @@ internal sealed class ArchiveOptions
         HelpName = "NAME",
     };
 
-    /// <param name="replays">The command reads the files, not only their names.</param>
+    /// <param name="replays">Whether the command reads the files' contents, and not only their names.</param>
     public void AddTo(Command command, bool replays)
     {
         command.Add(_timeline);

@@ -5,20 +5,22 @@ using Kvorum.Server.Archive;
 namespace Kvorum.Commands.Archive;
 
 /// <summary>
-/// Rebuilds a moment: loads a full backup and applies the log after it. The state hash is compared with the cluster's
-/// at every mark. Memory holds the store and a few files, however long the log is.
+/// Rebuilds the state at a point in time by loading a full backup and applying the log after it. It verifies the state
+/// hash at every <see cref="LogMark"/>. Only the store and a few files are in memory, however long the log is.
 /// </summary>
 internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, CancellationToken cancel)
 {
-    /// <summary>The clocks of two leaders may differ by this much without a refusal.</summary>
+    /// <summary>The clock skew between two leaders that a restore by time tolerates.</summary>
     private const long SkewMillisecondsMax = 2_000;
 
-    /// <summary>A clock that was set back by more may have been wrong for any time before.</summary>
+    /// <summary>A backward clock jump above this size makes all earlier timestamps unreliable.</summary>
     private const long JumpMillisecondsMin = 60_000;
 
     private const long DayMilliseconds = 24 * 3_600_000;
 
-    /// <summary>Bounds the writes that are held back at a requested revision.</summary>
+    /// <summary>
+    /// The maximum size of the entries that are buffered, unapplied, once the requested revision is reached.
+    /// </summary>
     private const long HeldBytesMax = 16 << 20;
 
     private double _done;
@@ -41,15 +43,20 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <summary>A time at which the store was at <see cref="State"/>.</summary>
     public long Time { get; private set; }
 
-    /// <summary>Files that could not be used, although the moment was restored.</summary>
+    /// <summary>Warnings about problems that did not prevent the restore, such as unusable files.</summary>
     public List<string> Warnings { get; } = [];
 
     public ProgressLine Show(string what) => ProgressLine.Bar(
         what, () => Volatile.Read(ref _done),
         () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
 
-    /// <summary>A revision gives its last state: users, leases and quotas change without a new revision.</summary>
-    /// <exception cref="ArchiveException">It cannot be restored; the message names the nearest moments.</exception>
+    /// <summary>
+    /// Replays up to the requested time or revision. For a revision it restores the last state with that revision,
+    /// because users, leases and quotas change without a new one.
+    /// </summary>
+    /// <exception cref="ArchiveException">
+    /// The restore is impossible; the message names the nearest restorable points.
+    /// </exception>
     public void Restore(Period period, Moment moment)
     {
         ArchiveFile[] usable =
@@ -70,7 +77,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
             if (moment.Revision is not null && State.Index != _atRevision)
             {
-                // Only applying an entry tells whether it raises the revision, and that cannot be taken back.
+                // Only applying an entry shows that it raises the revision. That cannot be undone, so replay again and
+                // stop before it.
                 var last = _atRevision;
                 LoadAny(usable);
                 Advance(period.Timeline, moment, last);
@@ -150,10 +158,10 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         }
     }
 
-    /// <summary>Refuses if a later file contradicts the time at which the replay stopped.</summary>
+    /// <summary>Throws if a later file's timestamp shows that the leader's clock went backwards.</summary>
     private void RequireSteadyClock(Period period, long time, long stop)
     {
-        // A clock that goes back by a day causes a full backup, so from a day later on their times are enough.
+        // A clock that goes back by a day triggers a full backup, so beyond one day only full backups need checking.
         var far = period.Fulls.FirstOrDefault(full => full.Last > State.Index && full.Time - stop > DayMilliseconds);
         var earlier = period.Timeline.LogFrom(State.Index + 1, cancel).TakeWhile(file => !(file.After > far?.Last))
             .Concat(period.Fulls.Where(full => full.Last > State.Index))
@@ -202,7 +210,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         (_reached, Time, _atRevision) = ((full.Revision, full.Time), full.Time, full.Last);
     }
 
-    /// <param name="last">Where to stop if the moment does not come first.</param>
+    /// <param name="last">The log index at which to stop if the target is not reached earlier.</param>
     private void Advance(Timeline timeline, Moment moment, ulong last)
     {
         var first = State.Index;
@@ -282,10 +290,11 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         return true;
     }
 
-    /// <returns>False if the replay ends in this run.</returns>
+    /// <returns>False if the replay ends within these entries.</returns>
     private bool ApplyRun(ArchiveFile file, ArchiveReader reader, LogMark mark, ulong count, long? revision, ulong last)
     {
-        // At the revision, a write of keys either ends it or changes nothing. It is needed only if more follows.
+        // At the target revision, a key write either passes that revision or changes nothing. Defer it, and apply it
+        // only if another kind of entry follows.
         var (held, heldBytes) = (new List<byte[]>(), 0L);
         for (; count > 0; count--)
         {
@@ -331,7 +340,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             var isWhole = read(reader, reader.Begin().End);
             while (!reader.IsAtEnd)
             {
-                reader.Skip(); // A file that is damaged anywhere is reported whenever it is used.
+                reader.Skip(); // Read to the end, so that damage anywhere in the file is reported.
             }
 
             return isWhole;

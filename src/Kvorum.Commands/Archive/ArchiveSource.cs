@@ -4,7 +4,9 @@ using Kvorum.Server.Archive;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>An archive that a command reads: its timelines, and which period holds a moment.</summary>
+/// <summary>
+/// Opens an archive for a command, lists its timelines, and finds the period that covers a point in time.
+/// </summary>
 internal sealed class ArchiveSource(string location, IArchiveStore store, ArchiveKey? key) : IDisposable
 {
     public string Location => location;
@@ -13,7 +15,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
 
     public ArchiveKey? Key => key;
 
-    /// <summary>A timeline's name, or a part that only it has; null for all.</summary>
+    /// <summary>The selected timeline's name or a unique part of it; null for all timelines.</summary>
     public string? TimelineName { get; init; }
 
     /// <exception cref="UsageException">The location or the key file is malformed.</exception>
@@ -36,7 +38,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         }
     }
 
-    /// <summary>Tells an archive from a snapshot, or from a directory of etcd.</summary>
+    /// <summary>Whether a location is an archive, as opposed to a snapshot file or an etcd data directory.</summary>
     public static bool IsArchive(string text)
     {
         try
@@ -73,7 +75,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         }
     }
 
-    /// <summary>Oldest first; at least one.</summary>
+    /// <summary>Scans the selected timelines, oldest first. Throws if there is none.</summary>
     public IReadOnlyList<Survey> Survey(CancellationToken cancel, bool isOutline = false)
     {
         var all = Timeline.All(store, cancel);
@@ -97,8 +99,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <summary>
-    /// Lists the log only from the full backup before the moment. If that part is broken, or the choice is unclear, it
-    /// lists everything, to name the cause and the nearest moments.
+    /// Finds the period that covers a point in time. It first lists only the log after the preceding full backup. If
+    /// that is broken or ambiguous, it lists everything, so that an error can name the cause and the nearest points.
     /// </summary>
     /// <param name="choose">Usually <see cref="Find"/>.</param>
     public Period Locate(Moment moment, Func<IReadOnlyList<Survey>, Moment, Period> choose, CancellationToken cancel)
@@ -112,7 +114,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         }
         catch (ArchiveException)
         {
-            // The whole survey decides.
+            // Fall back to the full scan below.
         }
 
         return choose(Survey(cancel), moment);
@@ -148,12 +150,14 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         return chosen.Periods.First(period => Place(period, moment) == 0);
     }
 
-    /// <summary>The highest revision of any timeline, whichever is named.</summary>
+    /// <summary>The highest revision in any timeline, regardless of <see cref="TimelineName"/>.</summary>
     public long HighestRevision(CancellationToken cancel) => Timeline.All(store, cancel)
         .SelectMany(timeline => timeline.Fulls(cancel).Append(timeline.Tip(cancel)?.File))
         .Max(file => file?.Revision) ?? 0;
 
-    /// <summary>What is wrong with a timeline, as far as names tell. A gap is not among it.</summary>
+    /// <summary>
+    /// Lists a timeline's missing files, judging by file names. Recorded gaps are not counted as problems.
+    /// </summary>
     public static IEnumerable<string> ProblemsOf(Survey survey)
     {
         var missing = survey.Breaks.Where(one => !one.IsGap).Select(Describe);

@@ -6,7 +6,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>'kvorum backup': what an archive can restore.</summary>
+/// <summary>'kvorum backup': lists and verifies archives and scheduled backups, and requests full backups.</summary>
 internal static class BackupCommand
 {
     private static readonly TimeSpan FullWaitMax = TimeSpan.FromMinutes(10);
@@ -69,7 +69,7 @@ internal static class BackupCommand
         return Print(parsed.Format(), surveys, backups, problems, success);
     }
 
-    /// <summary>A directory may be an archive, a --backup-dir or both.</summary>
+    /// <summary>Lists a location's timelines and scheduled backups. A directory may hold both.</summary>
     private static (IReadOnlyList<Survey>, IReadOnlyList<ScheduledBackup>) Contents(
         ArchiveSource archive, CancellationToken stop)
     {
@@ -81,7 +81,7 @@ internal static class BackupCommand
     {
         var timelines = Timeline.All(archive.Store, stop);
 
-        // A survey says why this is not an archive, or why --timeline names none of it.
+        // The scan applies --timeline, and throws a helpful error if no timeline is found.
         timelines = timelines.Count > 0 && archive.TimelineName is null
             ? timelines
             : [.. archive.Survey(stop).Select(survey => survey.Timeline)];

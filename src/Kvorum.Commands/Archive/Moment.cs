@@ -5,19 +5,21 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>A revision or a time, as people type it; with neither, the latest moment.</summary>
+/// <summary>
+/// A point in time, given by the user as a revision or a time. With neither, it means the latest state.
+/// </summary>
 /// <param name="Time">Unix milliseconds.</param>
 internal sealed partial record Moment(long? Revision = null, long? Time = null)
 {
     public const string Forms = "a revision, or a time such as '10m ago', '14:30', '2030-01-02 14:30:05+01:00' or "
         + "@UNIX-SECONDS";
 
-    /// <summary>The year 9999; larger numbers after '@' count milliseconds.</summary>
+    /// <summary>Unix seconds in the year 9999. Larger numbers after '@' are read as milliseconds.</summary>
     private const long SecondsMax = 253_402_000_000;
 
     private static readonly string[] FileNameFormats = ["yyyyMMdd'T'HHmmss'Z'", "yyyyMMdd'T'HHmmssfff'Z'"];
 
-    /// <exception cref="UsageException">The text is neither, or could mean two moments.</exception>
+    /// <exception cref="UsageException">The text is not a revision or a time, or is ambiguous.</exception>
     public static Moment Parse(string option, string text, TimeProvider clock) =>
         Parse(option, text, clock, Environment.GetEnvironmentVariable("TZ"));
 
@@ -36,7 +38,9 @@ internal sealed partial record Moment(long? Revision = null, long? Time = null)
         }
     }
 
-    /// <summary>In the local time zone, in a form that commands accept and a shell leaves alone.</summary>
+    /// <summary>
+    /// Formats a time in the local zone, in a form that commands accept and that needs no shell quoting.
+    /// </summary>
     public static string Text(long time) => TimeZoneInfo
         .ConvertTime(DateTimeOffset.FromUnixTimeMilliseconds(time), TimeZoneInfo.Local)
         .ToString("yyyy-MM-dd'T'HH:mm:ss.fffzzz", CultureInfo.InvariantCulture);

@@ -6,16 +6,20 @@ namespace Kvorum.Commands.Archive;
 /// <summary>Fetches the next files while one is replayed, because each costs a round trip.</summary>
 internal static class ReadAhead
 {
-    /// <summary>At 50 ms a request, this many read 640 files a second.</summary>
+    /// <summary>
+    /// The maximum number of prefetched files. At 50 ms per request, this allows 640 files per second.
+    /// </summary>
     internal const int FilesMax = 32;
 
-    /// <summary>Of all files that are fetched and not yet replayed.</summary>
+    /// <summary>The maximum total size of the files that are prefetched but not yet replayed.</summary>
     internal const int BytesMax = 32 << 20;
 
-    /// <summary>A larger file is streamed when its turn comes.</summary>
+    /// <summary>The largest file that is prefetched. Larger ones are streamed on demand.</summary>
     private const int FileBytesMax = BytesMax / 4;
 
-    /// <summary>A file's failure shows only when it is opened.</summary>
+    /// <summary>
+    /// Yields each file with a function that opens it. A failed prefetch throws only when its file is opened.
+    /// </summary>
     public static IEnumerable<(ArchiveFile File, Func<Stream> Open)> Of(
         IArchiveStore store, IEnumerable<ArchiveFile> files, CancellationToken cancel)
     {

@@ -11,7 +11,7 @@ internal sealed class ReplayEngine : IDisposable
     private readonly string? _folder;
     private IEngine? _engine;
 
-    /// <param name="path">Replaced if it exists, which removes what a killed run left.</param>
+    /// <param name="path">The directory to create. An existing one, left by a killed run, is deleted first.</param>
     public ReplayEngine(string path, bool isOnDisk)
     {
         _folder = path;
@@ -37,7 +37,9 @@ internal sealed class ReplayEngine : IDisposable
 
     public IEngine Engine => _engine ?? throw new ObjectDisposedException(nameof(ReplayEngine));
 
-    /// <summary>In memory, it needs no writable directory.</summary>
+    /// <summary>
+    /// Creates an engine in the temporary directory, or in memory, which needs no writable directory.
+    /// </summary>
     public static ReplayEngine Temporary(bool isOnDisk)
     {
         try

@@ -12,7 +12,10 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
 {
     public string Node => File.Name[..NameForm().Match(File.Name).Index];
 
-    /// <summary>After a restart on empty disks, the newest backup is not the one to restore.</summary>
+    /// <summary>
+    /// Describes each drop in revision between a node's consecutive backups. It indicates a restart on empty disks,
+    /// after which the newest backup is not the one to restore.
+    /// </summary>
     /// <param name="backups">Oldest first.</param>
     public static IEnumerable<string> Restarts(IReadOnlyList<ScheduledBackup> backups) => backups
         .GroupBy(backup => backup.Node).SelectMany(node => node.Zip(node.Skip(1)))
@@ -20,7 +23,7 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
         .Select(pair => $"The revision falls from {pair.First.Revision} in {pair.First.File.Name} to "
             + $"{pair.Second.Revision} in {pair.Second.File.Name}: the later cluster began without that data.");
 
-    /// <summary>Those of all nodes and clusters, oldest first. None if the location is not a directory.</summary>
+    /// <summary>Lists all backups in a directory, oldest first; empty if the location is not a directory.</summary>
     public static IReadOnlyList<ScheduledBackup> In(string location) => !Directory.Exists(location)
         ? []
         : [
@@ -29,7 +32,7 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
         ];
 
     /// <summary>Reads the file as a restore would.</summary>
-    /// <returns>Its problem; null if it has none.</returns>
+    /// <returns>The error; null if the file is valid.</returns>
     public string? Verify(CancellationToken cancel)
     {
         try
@@ -39,7 +42,7 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
         }
         catch (Exception e) when (e is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            return Path.Exists(File.FullName) ? e.Message : null; // Its node deletes old backups.
+            return Path.Exists(File.FullName) ? e.Message : null; // The node may have just deleted this old backup.
         }
     }
 

@@ -2,7 +2,9 @@ using Kvorum.Server.Archive;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>Decides from file names whether a timeline is the one that an operator must mean.</summary>
+/// <summary>
+/// Decides from file names whether a timeline can be chosen automatically, or the operator must name one.
+/// </summary>
 internal static class TimelineChoice
 {
     /// <summary>Whether a cluster began without the data of an earlier timeline, as after a lost disk.</summary>
@@ -15,7 +17,9 @@ internal static class TimelineChoice
             && (first.Revision < last.Revision || first.Last < last.Last);
     }
 
-    /// <summary>A time does not name a cluster, so the timeline that holds it must continue those before it.</summary>
+    /// <summary>
+    /// Throws unless the chosen timeline continues the earlier ones, because a time alone does not identify a cluster.
+    /// </summary>
     /// <exception cref="ArchiveException">Another timeline could be meant.</exception>
     public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, Moment moment)
     {
@@ -27,7 +31,7 @@ internal static class TimelineChoice
                 + "restarted on an empty disk", begun);
         }
 
-        // Changing the key node by node can also leave two timelines that overlap, but of one cluster.
+        // A rolling change of the archive key also leaves overlapping timelines, but they belong to one cluster.
         if (begun.Any(one => begun.Any(other => Overlap(one, other)
             && (one == chosen || one.Timeline.ClusterId != other.Timeline.ClusterId))))
         {

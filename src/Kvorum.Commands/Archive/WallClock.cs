@@ -10,7 +10,9 @@ internal static partial class WallClock
 
     /// <param name="zoneVariable">The value of TZ, from which the clock's zone should have been loaded.</param>
     /// <returns>Null if the text has another form.</returns>
-    /// <exception cref="FormatException">It is no time, or could be two. It says what is needed.</exception>
+    /// <exception cref="FormatException">
+    /// The time is invalid or ambiguous. The message names the expected input.
+    /// </exception>
     public static DateTimeOffset? Read(string text, TimeProvider clock, string? zoneVariable)
     {
         if (Form().Match(text) is not { Success: true, Groups: var parts } || parts["year"].Captures.Count > 1)
@@ -33,7 +35,10 @@ internal static partial class WallClock
         return offset is { } known ? new(time, known) : InZone(time, clock.LocalTimeZone, parts["zone"].Value);
     }
 
-    /// <summary>On Unix, .NET silently takes UTC if TZ names no zone file, as with POSIX rules such as EST5.</summary>
+    /// <summary>
+    /// Whether the zone named by TZ was loaded. On Unix, .NET silently falls back to UTC if TZ names no zone file, as
+    /// with the POSIX rule EST5.
+    /// </summary>
     public static bool IsLoaded(TimeZoneInfo zone, string? zoneVariable) =>
         OperatingSystem.IsWindows() || zone.Id != TimeZoneInfo.Utc.Id || UtcName().IsMatch(zoneVariable ?? "");
 
@@ -63,10 +68,12 @@ internal static partial class WallClock
         return new TimeOnly(hour, Number(parts["minute"]), Number(parts["second"]), milliseconds).ToTimeSpan();
     }
 
-    /// <param name="abbreviation">Empty, or the zone's own at that time: others, such as CST, name several.</param>
+    /// <param name="abbreviation">
+    /// Empty, or the local zone's abbreviation at that time. Others are rejected, because ones like CST are ambiguous.
+    /// </param>
     private static DateTimeOffset InZone(DateTime time, TimeZoneInfo zone, string abbreviation)
     {
-        // When the clocks change, a time occurs with both offsets or with neither.
+        // At a daylight saving transition, a local time is valid with both offsets or with neither.
         DateTimeOffset[] instants =
         [
             .. ((int[])[-1, 1]).Select(days => zone.GetUtcOffset(new DateTimeOffset(time.AddDays(days), default)))

@@ -6,7 +6,7 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Auth;
 
-/// <summary>What the subcommands of 'auth', 'user' and 'role' share.</summary>
+/// <summary>Arguments and output shared by the subcommands of 'auth', 'user' and 'role'.</summary>
 internal static class AuthVerb
 {
     public static Argument<string> User() => Name("USER", "The user's name.");

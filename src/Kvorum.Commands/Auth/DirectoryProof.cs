@@ -4,8 +4,8 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Auth;
 
 /// <summary>
-/// Proves write access to data directories: for a minute, their nodes accept as root the token whose hash they find
-/// there. Disposing removes it.
+/// Proves write access to data directories by writing a token's hash into them. For a minute, their nodes accept that
+/// token as root. Disposing deletes the files.
 /// </summary>
 internal sealed class DirectoryProof : IDisposable
 {
@@ -18,7 +18,7 @@ internal sealed class DirectoryProof : IDisposable
         _paths = [.. dataDirs.Select(dataDir => Path.Combine(dataDir, RecoveryToken.FileName))];
         foreach (var path in _paths)
         {
-            NewFile.Write(path, RecoveryToken.DigestOf(Token), NewFile.Public); // The node may have another account.
+            NewFile.Write(path, RecoveryToken.DigestOf(Token), NewFile.Public); // The node may run as another user.
         }
     }
 

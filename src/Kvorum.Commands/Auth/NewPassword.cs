@@ -12,7 +12,7 @@ internal static class NewPassword
 
     private const string Variable = "KVORUM_NEW_PASSWORD";
 
-    /// <summary>The limit of bcrypt.</summary>
+    /// <summary>The longest password that bcrypt supports.</summary>
     private const int BytesMax = 72;
 
     public static Option<string?> Option() => new(Flag)

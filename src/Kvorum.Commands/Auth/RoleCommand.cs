@@ -59,7 +59,7 @@ internal static class RoleCommand
             (parsed, auth, cancel) => auth.RevokePermissionAsync(parsed.Role(), range(parsed), cancel));
     }
 
-    /// <returns>Reads the range from the arguments that were added.</returns>
+    /// <returns>A function that reads the key range from the added arguments.</returns>
     private static Func<ParseResult, KeyRange> AddRange(Command command)
     {
         var key = new Argument<string>("KEY") { Description = "The key, the prefix, or the first key of the range." };
@@ -84,7 +84,7 @@ internal static class RoleCommand
             (null, _, false) => KeyCalls.RangeOf(key, isPrefix),
             (null, false, true) => KeyRange.StartingAt(key),
 
-            // A misspelled option in front of the key would grant everything between the two.
+            // A misspelled option would be read as KEY and the key as END, granting the whole range between them.
             ({ }, false, false) when key.StartsWith("--", StringComparison.Ordinal) =>
                 throw new UsageException($"Unrecognized option '{key}'."),
             ({ } last, false, false) => Bytes.FromText(last) > KeyCalls.Required(key)

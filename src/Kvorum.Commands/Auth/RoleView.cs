@@ -5,14 +5,16 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Auth;
 
-/// <summary>A role for output. Ranges appear as 'role revoke-permission' takes them.</summary>
+/// <summary>Formats a role for output. Ranges use the argument syntax of 'role revoke-permission'.</summary>
 internal sealed record RoleView(string Name, IReadOnlyList<RolePermission> Permissions)
 {
     public IEnumerable<string> Lines => Permissions
         .Select(permission => $"{Name}, {TypeOf(permission)}, {ArgumentsOf(permission.Range)}")
         .DefaultIfEmpty($"{Name}, none");
 
-    /// <summary>The role root allows everything, whatever it holds and even if it was never added.</summary>
+    /// <summary>
+    /// Fetches a role's permissions. The role root always has full access, even if it was never added.
+    /// </summary>
     public static async Task<RoleView> ReadAsync(AuthClient auth, string role, CancellationToken cancel) =>
         new(role, role == AuthClient.Root
             ? [new RolePermission(PermissionType.ReadWrite, KeyRange.All)]

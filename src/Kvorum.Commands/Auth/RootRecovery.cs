@@ -25,7 +25,7 @@ internal static class RootRecovery
             }
             catch (KvorumRefusedException e) when (e.IsAccessError)
             {
-                // This node has another data directory.
+                // This node uses a different data directory, so try the next endpoint.
             }
         }
 

@@ -13,7 +13,7 @@ internal static class UserCommand
         UserDeletion.Create(),
         new Command("get", "Show a user's roles and their permissions.")
         {
-            AuthVerb.User(), new Option<bool>("--detail") { Hidden = true }, // etcdctl needs it for this output.
+            AuthVerb.User(), new Option<bool>("--detail") { Hidden = true }, // Accepted for etcdctl compatibility.
         }.WithClient(GetAsync),
         new Command("list", "List all users.").WithClient(async (parsed, cluster, cancel) =>
             AuthVerb.PrintNames(parsed, "users", await cluster.Auth.ListUsersAsync(cancel).ConfigureAwait(false))),

@@ -65,7 +65,7 @@ internal static class UserDeletion
         var user = parsed.User();
         var exists = (await cluster.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Contains(user);
 
-        // Before the deletion, so that nothing changes in a cluster that does not know whose leases are whose.
+        // Query first, so that a cluster that does not track lease owners fails before anything is deleted.
         var (held, _) = await cluster.Quotas.ListLeasesAsync(user, limit: 1, cancel).ConfigureAwait(false);
         if (exists || held == 0)
         {
@@ -88,7 +88,7 @@ internal static class UserDeletion
         }
     }
 
-    /// <summary>etcd's text for deleting root does not say what is wrong.</summary>
+    /// <summary>Deletes the user. Adds an explanation to etcd's unclear error for deleting root.</summary>
     private static async Task DeleteAsync(KvorumClient cluster, string user, CancellationToken cancel)
     {
         try

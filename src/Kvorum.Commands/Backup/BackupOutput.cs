@@ -1,8 +1,8 @@
 namespace Kvorum.Commands.Backup;
 
 /// <summary>
-/// Where a snapshot is written. A failed write ends the command: the client library would blame the node for an
-/// <see cref="IOException"/>.
+/// Wraps the stream that a snapshot is saved to, and turns write errors into command failures. The client library would
+/// attribute a plain <see cref="IOException"/> to the node.
 /// </summary>
 internal sealed class BackupOutput(Stream output) : Stream
 {
@@ -22,7 +22,10 @@ internal sealed class BackupOutput(Stream output) : Stream
 
     public static CommandFailedException Failed(string reason) => new(ExitCode.Failed, $"Nothing was saved: {reason}");
 
-    /// <summary>Opens a pipe, which a rename would replace; waits for its reader. Null for anything else.</summary>
+    /// <summary>
+    /// Opens the path if it is a pipe, waiting for its reader; otherwise returns null. The usual atomic rename would
+    /// replace a pipe.
+    /// </summary>
     public static FileStream? OpenPipe(string path)
     {
         try
@@ -37,7 +40,7 @@ internal sealed class BackupOutput(Stream output) : Stream
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // A new or a read-only file.
+            // The file is new or read-only, so it is saved as a regular file.
         }
 
         return null;

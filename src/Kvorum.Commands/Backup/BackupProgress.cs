@@ -19,7 +19,9 @@ internal sealed class BackupProgress : IProgress<EtcdSnapshotProgress>, IProgres
             ? "preparing"
             : $"{SizeText.Of(Volatile.Read(ref _done))} of {SizeText.Of(Volatile.Read(ref _total))}");
 
-    /// <summary>Reading counts each byte twice, but the bar shows the size of the file.</summary>
+    /// <summary>
+    /// Reports read progress. The reader counts each byte twice, so the values are halved to match the file size.
+    /// </summary>
     public void Report(EtcdSnapshotProgress value) =>
         Report(new SnapshotProgress(value.BytesDone / 2, value.BytesTotal / 2));
 

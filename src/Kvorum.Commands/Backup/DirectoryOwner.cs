@@ -3,10 +3,12 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Kvorum.Commands.Backup;
 
-/// <summary>A restore under sudo would leave files that the service's user cannot open.</summary>
+/// <summary>
+/// Fixes file ownership after a restore under sudo, which would leave files that the service's user cannot open.
+/// </summary>
 /// <remarks>
-/// Every name is resolved in an open directory, so no link is followed, not even one that the directory's owner puts in
-/// place meanwhile. The program chown may be missing, and BusyBox's resolves whole paths.
+/// Names are resolved relative to open directory descriptors, so no symbolic link is followed, even one created
+/// concurrently. The chown program is not used, because it may be missing and BusyBox's resolves full paths.
 /// </remarks>
 internal static partial class DirectoryOwner
 {
@@ -19,7 +21,7 @@ internal static partial class DirectoryOwner
     private static int DirectoryOnly =>
         RuntimeInformation.ProcessArchitecture is Architecture.Arm or Architecture.Arm64 ? 0x4000 : 0x1_0000;
 
-    /// <summary>As root on Linux, gives a directory's contents to its owner.</summary>
+    /// <summary>If running as root on Linux, makes a directory's owner the owner of its contents.</summary>
     /// <returns>False if some files may keep root as their owner.</returns>
     public static bool TakeOverContents(string path)
     {

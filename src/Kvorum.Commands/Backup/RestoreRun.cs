@@ -8,12 +8,13 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Backup;
 
 /// <summary>
-/// A node of a new cluster begins with what a snapshot holds: 'kvorum snapshot restore', and 'kvorum import'.
+/// 'kvorum snapshot restore' and 'kvorum import': create the data directory of a new cluster's node from a snapshot.
 /// </summary>
 internal sealed class RestoreRun
 {
     /// <summary>
-    /// What decides which node of which cluster it is. The other settings of 'serve' are taken, and change nothing.
+    /// The settings shown in the help, which identify the node and its cluster. The other settings of 'serve' are
+    /// accepted but hidden.
     /// </summary>
     private static readonly string[] Shown =
     [
@@ -22,8 +23,8 @@ internal sealed class RestoreRun
     ];
 
     /// <summary>
-    /// A restored store goes on this far above its snapshot, unless asked otherwise: more than any cluster makes
-    /// between two backups, and 2^33 of such steps fit.
+    /// The default revision increase of a restore. It exceeds any cluster's writes between two backups, and 2^33 such
+    /// increases fit in a revision.
     /// </summary>
     private const long RevisionsSkipped = 1_000_000_000;
 
@@ -77,13 +78,15 @@ internal sealed class RestoreRun
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop => Task.FromResult(Run(parsed, stop))));
     }
 
-    /// <summary>Of a cluster that had clients: revisions never go back, unless asked.</summary>
+    /// <summary>
+    /// Creates 'snapshot restore', which by default raises the revision, so that clients never see it go back.
+    /// </summary>
     public static Command Restore() => Create("snapshot restore", RevisionsSkipped);
 
-    /// <summary>Of another store: revisions and history stay what they are, unless asked.</summary>
+    /// <summary>Creates 'import', which by default keeps the snapshot's revisions and history.</summary>
     public static Command Import() => Create("import", bumpDefault: 0);
 
-    /// <param name="name">How the command is called, with all words.</param>
+    /// <param name="name">The command's full name, such as "snapshot restore".</param>
     private static Command Create(string name, long bumpDefault)
     {
         var command = new Command(
@@ -193,7 +196,7 @@ internal sealed class RestoreRun
         {
             using (progress.Show("restoring"))
             {
-                // The key may be given without --archive, to read one.
+                // Clear the archive key, which may have been given without --archive, only to read the source.
                 return EtcdImport.Run(settings.ToServerOptions() with { ArchiveKeyPath = null }, file, import);
             }
         }

@@ -5,7 +5,9 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands.Backup;
 
-/// <summary>The engines of a salvage, in a private directory. RocksDB writes to every database that it opens.</summary>
+/// <summary>
+/// Opens the engines for a salvage in a private directory, because RocksDB writes to every database that it opens.
+/// </summary>
 /// <param name="source">The node's engine directory, which a node with the memory engine lacks.</param>
 internal sealed class SalvageEngines(string source, string scratchPath, CancellationToken cancel)
 {
@@ -34,16 +36,24 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
             : throw new EngineCorruptException($"{source} has no manifest.");
     }
 
-    /// <summary>Not the note of earlier damage: reading every row finds that again, if it matters.</summary>
+    /// <summary>
+    /// Whether a file must be copied. The corruption marker is skipped, because reading all rows finds any relevant
+    /// damage again.
+    /// </summary>
     private static bool HoldsData(string name) => name == Current
         || name.StartsWith("MANIFEST-", StringComparison.Ordinal) || name.EndsWith(".sst", StringComparison.Ordinal);
 
-    /// <summary>Without it, RocksDB would begin an empty database, or fail as if the copy's disk had.</summary>
+    /// <summary>
+    /// Whether the manifest exists. Without it, RocksDB would create an empty database or report a misleading I/O
+    /// error.
+    /// </summary>
     private static bool HasManifest(string path) =>
         new FileInfo(Path.Combine(path, Current)) is { Exists: true, Length: < 256 } current
         && File.Exists(Path.Combine(path, File.ReadAllText(current.FullName).TrimEnd('\n')));
 
-    /// <summary>File.Copy would pass on a read-only mode, and not tell which of the disks failed.</summary>
+    /// <summary>
+    /// Copies a file. File.Copy would preserve a read-only mode, and would not reveal which disk failed.
+    /// </summary>
     private static void Copy(string from, string to)
     {
         using var input = new ReadOnlyDisk().Open(from, create: false);

@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace Kvorum.Commands.Backup;
 
-/// <summary>The snapshot that inspect, restore and import read.</summary>
+/// <summary>The FILE argument of 'snapshot inspect', 'snapshot restore' and 'import'.</summary>
 internal static class SnapshotArgument
 {
     public static Argument<string> Create() => new("FILE")

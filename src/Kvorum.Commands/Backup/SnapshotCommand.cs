@@ -135,8 +135,8 @@ internal static class SnapshotCommand
         return revision;
     }
 
-    /// <summary>etcd does not send its snapshot's revision.</summary>
-    /// <returns>Null if it cannot be read, which does not undo the save.</returns>
+    /// <summary>Reads the revision from a saved snapshot, because etcd does not send it.</summary>
+    /// <returns>Null if the revision cannot be read. The save still counts as successful.</returns>
     private static long? RevisionIn(FileStream file, string path, CancellationToken stop)
     {
         try

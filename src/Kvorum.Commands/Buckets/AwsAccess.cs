@@ -16,7 +16,9 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Commands.Buckets;
 
 /// <summary>Finds a bucket's endpoint, region and credentials, as the AWS command line does.</summary>
-/// <param name="given">Null for the SDK's usual search: variables, web identity, profiles and roles.</param>
+/// <param name="given">
+/// The credentials; null for the SDK's default chain of variables, web identity, profiles and roles.
+/// </param>
 internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposable
 {
     private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
@@ -36,12 +38,14 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         await RequireCredentialsAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            // Without given credentials, the client follows the search, which notices a rewritten file.
+            // Without explicit credentials, the client uses the SDK's chain, which picks up a rewritten file.
             return _client ??= given is null ? new AmazonS3Client(Configure()) : new AmazonS3Client(given, Configure());
         }
     }
 
-    /// <summary>Takes only types and codes from the SDK: its messages may quote secrets, and they change.</summary>
+    /// <summary>
+    /// Describes a failure by the SDK's exception type and error code. Its messages are unstable and may quote secrets.
+    /// </summary>
     public static string Describe(Exception failure, string bucket) => failure switch
     {
         AmazonServiceException { ErrorCode: "NoSuchBucket" } => $"the bucket {bucket} {ArchiveFindings.NoBucket}",
@@ -76,12 +80,15 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     private static string? Variable(string name) =>
         Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;
 
-    /// <summary>The SDK reads only the variable, which also reaches its clients of the token services.</summary>
+    /// <summary>
+    /// Copies the profile's ca_bundle into AWS_CA_BUNDLE. The SDK reads only that variable, also for its token service
+    /// clients.
+    /// </summary>
     private static void UseBundleOfProfile()
     {
         const string Bundle = "AWS_CA_BUNDLE";
 
-        // A profile that is mounted into a container may name a file of the host, and not need it.
+        // Ignore a missing file: a profile mounted into a container may name one on the host that is not needed.
         if (Variable(Bundle) is null && BundleOfProfile() is [_, ..] path && File.Exists(path))
         {
             Environment.SetEnvironmentVariable(Bundle, Path.GetFullPath(path));
@@ -99,7 +106,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         }
         catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
         {
-            return null; // The search for credentials reports it, if it needs the profile.
+            return null; // The credential lookup reports this error if it needs the profile.
         }
     }
 

@@ -9,10 +9,14 @@ using Kvorum.Server.Archive;
 namespace Kvorum.Commands.Buckets;
 
 /// <summary>An archive in an S3 bucket. DESIGN.md lists what it assumes of the server.</summary>
-/// <param name="credentials">Null for the SDK's usual search: variables, profiles and roles.</param>
+/// <param name="credentials">
+/// The credentials; null for the SDK's default chain of variables, profiles and roles.
+/// </param>
 internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null) : IArchiveStore
 {
-    /// <summary>S3 requires at least 5 MiB of every part but the last, and at most 10,000 parts.</summary>
+    /// <summary>
+    /// The part size. S3 requires at least 5 MiB for every part but the last, and allows 10,000 parts.
+    /// </summary>
     public const int PartBytes = 8 << 20;
 
     private const int AttemptsMax = 3;
@@ -23,7 +27,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     private readonly AwsAccess _access = new(url, credentials);
     private Task _abandoned = Task.CompletedTask;
 
-    /// <summary>For a request, with the SDK's credential lookup and its retries, plus the time for its bytes.</summary>
+    /// <summary>
+    /// A request's base timeout, including the credential lookup and retries. Transfers get extra time for their size.
+    /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(20);
 
     public int PageSize { get; init; } = 1_000;
@@ -91,7 +97,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     public void Delete(string name, CancellationToken cancel) =>
         CallToDelete((client, limit) => client.DeleteObjectAsync(url.Bucket, url.Prefix + name, limit), cancel);
 
-    /// <summary>One page of uploads each time; the next run takes the rest.</summary>
+    /// <summary>
+    /// Aborts old multipart uploads. It handles one page of them, and leaves the rest to the next call.
+    /// </summary>
     public void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancel)
     {
         var uploads = CallToDelete(
@@ -111,8 +119,10 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     public void Dispose() => _access.Dispose();
 
-    /// <summary>A copy, because a request that timed out may still read it.</summary>
-    /// <returns>Also its Content-MD5, which a bucket with Object Lock requires.</returns>
+    /// <summary>
+    /// Reads the next part into a new buffer, because a request that timed out may still be reading the previous one.
+    /// </summary>
+    /// <returns>The bytes and their Content-MD5, which a bucket with Object Lock requires.</returns>
     private static (byte[] Bytes, string Digest) NextPart(Stream content, long partBytes)
     {
         var part = new byte[Math.Min(partBytes, content.Length - content.Position)];
@@ -124,7 +134,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     private string KeyOfFolder(string folder) => folder.Length == 0 ? url.Prefix : $"{url.Prefix}{folder}/";
 
-    /// <summary>Where only a prefix may be listed, a server answers 403 for a missing key too.</summary>
+    /// <summary>
+    /// Checks for a key by listing it. If only a prefix may be listed, a server returns 403 for a missing key too.
+    /// </summary>
     private async Task<bool> IsListedAsync(AmazonS3Client client, string name, Hedge hedge)
     {
         hedge.OnProgress();
@@ -199,7 +211,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     private void PutInParts(string key, Stream content, CancellationToken cancel)
     {
-        // A repeated part can void the upload where each copy gets its own ETag. Only a log file is urgent enough.
+        // Hedge only uploads small enough to be log files, which are urgent. A repeated part can invalidate the upload
+        // on servers that give each copy its own ETag.
         var attempts = content.Length <= 3 * PartBytes ? AttemptsMax : 1;
         var id = Call(
             (client, hedge) => client.InitiateMultipartUploadAsync(url.Bucket, key, hedge.Token), cancel, 0, attempts)
@@ -274,8 +287,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         cancel);
 
     /// <summary>
-    /// The credential lookup blocks and ignores cancellation, so a call is abandoned at its limit. No other starts
-    /// until it has ended, which bounds the threads.
+    /// Runs a hedged request with a timeout. The credential lookup blocks and ignores cancellation, so a call that
+    /// times out is abandoned. No other starts until it has ended, which bounds the number of threads.
     /// </summary>
     private T Call<T>(
         Func<AmazonS3Client, Hedge, Task<T>> call, CancellationToken cancel, long bytes = 0, int attempts = AttemptsMax)
@@ -314,7 +327,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         }
         finally
         {
-            limit.Cancel(); // Ends the attempts that lost.
+            limit.Cancel(); // Cancels the attempts that are still running.
         }
     }
 }

@@ -6,14 +6,14 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>What every client command understands.</summary>
+/// <summary>The connection options of every client command: endpoints, timeout, TLS and login.</summary>
 /// <param name="logsIn">False ignores --user and its variables.</param>
 internal sealed class ClientOptions(bool logsIn = true)
 {
     private const string EndpointsVariable = "KVORUM_ENDPOINTS";
     private const string EndpointUsual = "http://127.0.0.1:2379";
 
-    /// <summary>How long members are looked for before a command begins.</summary>
+    /// <summary>The timeout for discovering the members before a command starts.</summary>
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long endpoints that are all unusable are retried, unless --timeout is given.</summary>
@@ -47,7 +47,7 @@ internal sealed class ClientOptions(bool logsIn = true)
         _login?.AddTo(command);
     }
 
-    /// <param name="usual">Where nobody says anything else.</param>
+    /// <param name="usual">The endpoints to use if no option, variable or local 'up' cluster provides any.</param>
     public IReadOnlyList<Uri> Endpoints(ParseResult parsed, string usual = EndpointUsual)
     {
         var (text, source) = (parsed.GetValue(_endpoints), Variable) switch
@@ -73,13 +73,13 @@ internal sealed class ClientOptions(bool logsIn = true)
 
     public KvorumClient Open(ParseResult parsed) => Open(parsed, Endpoints(parsed), Timeout(parsed));
 
-    /// <summary>The same, for endpoints that were found out.</summary>
+    /// <summary>Creates a client for the given endpoints, with the command line's TLS and login options.</summary>
     public KvorumClient Open(ParseResult parsed, IReadOnlyList<Uri> endpoints, TimeSpan timeout) =>
         new(WithDiagnosis(parsed, Read(parsed, endpoints, timeout)));
 
     /// <summary>
-    /// For commands that go on for long: also the client URLs that members advertise, so that it does not matter
-    /// which node dies. Where nobody answers now, the endpoints given.
+    /// Creates a client for a long-running command. It adds the discovered members to the given endpoints, so that the
+    /// command survives the failure of any node.
     /// </summary>
     public async Task<KvorumClient> OpenAllAsync(ParseResult parsed, CancellationToken cancel)
     {
@@ -109,7 +109,10 @@ internal sealed class ClientOptions(bool logsIn = true)
 
     private RunningCluster? Nearby(ParseResult parsed) => UsesDefaultEndpoints(parsed) ? _nearby.Value : null;
 
-    /// <summary>The nodes of a running 'up' may still be starting, so commands wait for them.</summary>
+    /// <summary>
+    /// Adds connection diagnosis, and giving up early on unusable endpoints. The latter is off for a local 'up', whose
+    /// nodes may still be starting.
+    /// </summary>
     private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
     {
         WaitsThroughOutages = false,

@@ -3,25 +3,25 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>What all nodes of a cluster say, found from some of their client URLs.</summary>
-/// <param name="Nodes">One for each node: those asked first in the order given, then the others by name.</param>
-/// <param name="Membership">As the leader tells it, else whoever knows most; null when nobody does.</param>
+/// <summary>The status of all nodes of a cluster, discovered from some of their client URLs.</summary>
+/// <param name="Nodes">One report per node: the given endpoints in order, then the discovered nodes by name.</param>
+/// <param name="Membership">
+/// The membership according to the leader, or else the most up-to-date node; null if none reported one.
+/// </param>
 internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersReport? Membership)
 {
-    /// <summary>
-    /// A member found may know others; a cluster that changes faster than this is asked again anyway.
-    /// </summary>
+    /// <summary>The maximum number of discovery rounds. A member found in one round may know further members.</summary>
     private const int RoundsMax = 3;
 
-    /// <summary>How many of <see cref="Nodes"/> were asked at a given endpoint.</summary>
+    /// <summary>How many of <see cref="Nodes"/> are given endpoints, as opposed to discovered ones.</summary>
     public int GivenCount { get; private init; }
 
     public IEnumerable<NodeReport> Answered => Nodes.Where(node => node.Problem is null);
 
-    /// <summary>How far the cluster is: the highest commit index anybody told, which is the leader's.</summary>
+    /// <summary>The highest commit index that any node reported, normally the leader's.</summary>
     public ulong CommitIndex => Answered.Select(node => node.CommitIndex).DefaultIfEmpty().Max();
 
-    /// <summary>Entries that are committed and not yet in this node's state.</summary>
+    /// <summary>The number of committed entries that the node has not applied yet.</summary>
     public ulong LagOf(NodeReport node) => CommitIndex - Math.Min(CommitIndex, node.AppliedIndex);
 
     /// <summary>A node that responded and has a peer connection to <paramref name="node"/>.</summary>
@@ -33,8 +33,8 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         ? $"{node.Problem?.TrimEnd('.')}, but {peer.Name} is connected to it"
         : node.Problem ?? "";
 
-    /// <summary>Asks the endpoints, and then whoever belongs to the same cluster.</summary>
-    /// <param name="timeout">For each answer; nodes are asked side by side.</param>
+    /// <summary>Queries the endpoints, and then the other members of their cluster.</summary>
+    /// <param name="timeout">The timeout of each request. Nodes are queried in parallel.</param>
     /// <exception cref="KvorumRefusedException">No node that responded accepted the credentials.</exception>
     public static async Task<ClusterView> AskAsync(
         KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout, CancellationToken cancel)
@@ -83,7 +83,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             _givenCount = _givenCount == 0 ? _nodes.Count : _givenCount;
         }
 
-        /// <summary>Members nobody has asked yet. Those without a URL get a report that says so.</summary>
+        /// <summary>
+        /// Returns the members that have not been queried yet. Adds an error report for each one without a usable URL.
+        /// </summary>
         public List<(Uri[] Urls, MemberReport? Member)> TakeUnknown()
         {
             var unknown = new List<(Uri[], MemberReport?)>();
@@ -154,7 +156,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             .Select(one => one.Members)
             .FirstOrDefault();
 
-        /// <summary>A node that has restarted may not have heard of a member what another one knows.</summary>
+        /// <summary>
+        /// Takes a member's client URLs from any node that knows them, because a restarted node may not know them yet.
+        /// </summary>
         private Uri[] UrlsOf(MemberReport member) => _memberships
             .SelectMany(one => one.Members.Members.Where(same => same.Id == member.Id)
                 .Select(same => MemberUrls.Of(same, one.Members, client.Options.Endpoints)))
@@ -163,7 +167,9 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         private static string? AuthorityOf(Uri? url) =>
             url is { Host: "localhost" } ? $"127.0.0.1:{url.Port}" : url?.Authority;
 
-        /// <summary>Behind a URL that a member is said to have there may be nobody, or somebody else.</summary>
+        /// <summary>
+        /// Attributes a report to the expected member, as an error if a different node responded at its URL.
+        /// </summary>
         private static NodeReport Expected(NodeReport report, MemberReport? member) => member switch
         {
             null => report,
@@ -193,7 +199,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             }
             catch (FormatException)
             {
-                return null; // No node of ours: its report says so.
+                return null; // The endpoint is not a Kvorum node, which its status report will show.
             }
         }
     }

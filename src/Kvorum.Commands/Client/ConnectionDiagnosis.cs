@@ -9,7 +9,10 @@ namespace Kvorum.Commands.Client;
 /// <remarks>The probes send no credentials, and no data to a server whose certificate is not trusted.</remarks>
 internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
 {
-    /// <summary>A peer port answers with its magic number. The blank line makes an HTTP server answer, too.</summary>
+    /// <summary>
+    /// The probe message. A peer port responds with its magic number, and the blank line makes an HTTP server respond
+    /// too.
+    /// </summary>
     private static readonly byte[] Question =
         [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
 
@@ -122,7 +125,10 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
             .ConfigureAwait(false));
     }
 
-    /// <summary>In TLS 1.3, a server rejects a client certificate after the client's handshake has ended.</summary>
+    /// <summary>
+    /// Probes an established TLS connection, because in TLS 1.3 a server rejects a client certificate only after the
+    /// client's handshake has ended.
+    /// </summary>
     private async Task<string?> ExplainAsync(Uri url, SslStream stream, CancellationToken cancel)
     {
         var offersHttp = stream.NegotiatedApplicationProtocol == SslApplicationProtocol.Http11;

@@ -32,7 +32,9 @@ internal sealed class LoginOptions
         command.Add(_file);
     }
 
-    /// <summary>Null without a user. Prompts or reads a pipe only once, however many clients a command opens.</summary>
+    /// <summary>
+    /// Returns the credentials, or null without a user. They are cached, so a prompt or pipe is read only once.
+    /// </summary>
     public NetworkCredential? Read(ParseResult parsed) =>
         _read ??= Resolve(parsed.GetValue(_user), parsed.GetValue(_file), PasswordInput.Variable);
 
@@ -54,7 +56,7 @@ internal sealed class LoginOptions
                 : throw new UsageException("Expected a password in --user or in --password-file, found both.");
         }
 
-        // The environment's password belongs to the environment's user, if it names one.
+        // Do not use the environment's password if the environment names a different user.
         var isInherited = inherited.Name.Length == 0 || inherited.Name == name;
         if (isInherited)
         {

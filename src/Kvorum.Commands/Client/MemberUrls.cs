@@ -15,7 +15,7 @@ internal static class MemberUrls
             .Select(other => CallerUrls.Parse(other.ClientUrls)).ToArray();
         var likely = endpoints.SelectMany(used => others.Select(own => CallerUrls.Counterpart(used, own, urls)));
 
-        // A URL that several members advertise does not lead to one of them in particular.
+        // Avoid a URL that several members advertise, because it may lead to any of them.
         var unique = Array.FindAll(urls, url => !others.Any(own => own.Any(one => CallerUrls.AreSame(one, url))));
         return [.. (unique.Length > 0 ? unique : urls).OrderByDescending(url => likely.Contains(url))];
     }
@@ -29,8 +29,8 @@ internal static class MemberUrls
         var safest = options.SafeAmong(urls);
         var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
 
-        // A member that runs but is not at its loopback URL is in another container. If it may be down, this may be
-        // the host, where a container's name can belong to a stranger.
+        // A running member that is not at its loopback URL is in another container, so try its other URLs. If it may be
+        // down, try only https: on the host, a container's name can resolve to an unrelated machine.
         Uri[] others = [.. urls.Except(safest).Where(url => member.IsConnected || url.Scheme == Uri.UriSchemeHttps)];
         if (isSuccess(first) || options.SafeAmong(others) is not [_, ..] rest)
         {

@@ -4,10 +4,10 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>Asks a node for its own picture of itself.</summary>
+/// <summary>Fetches a node's status from <c>GET /</c>.</summary>
 internal static class NodeQuestion
 {
-    /// <summary>Asks one node, once.</summary>
+    /// <summary>Queries one node without retries. A failure is returned as a report with a problem.</summary>
     public static async Task<NodeReport> AskAsync(
         KvorumClient client, Uri endpoint, TimeSpan timeout, CancellationToken cancel)
     {

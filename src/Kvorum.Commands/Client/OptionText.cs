@@ -18,7 +18,7 @@ internal static class OptionText
         }
     }
 
-    /// <summary>A bare number counts seconds.</summary>
+    /// <summary>Parses a duration. A number without a unit means seconds.</summary>
     public static TimeSpan Duration(string name, string text, long millisecondsMin, long millisecondsMax) =>
         Read(name, text, _ => Amount.CommandDuration(text, millisecondsMin, millisecondsMax));
 }

@@ -11,12 +11,14 @@ internal static class PasswordInput
     public static (string Name, string? Password) Split(string text) =>
         text.Split(':', 2) is [var name, var password] ? (name, password) : (text, null);
 
-    /// <summary>Null if unset or empty. Drops the line ending that environment files and secrets leave.</summary>
+    /// <summary>
+    /// Reads an environment variable, without the trailing newline that secret files often add; null if unset or empty.
+    /// </summary>
     public static string? Variable(string name) =>
         Environment.GetEnvironmentVariable(name)?.TrimEnd('\r', '\n') is [_, ..] value ? value : null;
 
     /// <summary>Prompts on stderr, without echo.</summary>
-    /// <param name="alternatives">What to use without a terminal.</param>
+    /// <param name="alternatives">The options that the error message suggests if there is no terminal.</param>
     public static string Prompt(string label, string alternatives)
     {
         if (Console.IsInputRedirected)

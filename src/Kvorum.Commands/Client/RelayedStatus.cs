@@ -9,7 +9,10 @@ namespace Kvorum.Commands.Client;
 /// <summary>Behind a forwarded port or a load balancer, gets the other members' status through that endpoint.</summary>
 internal static class RelayedStatus
 {
-    /// <summary>The view for display: a node with <see cref="NodeReport.Via"/> cannot be called from here.</summary>
+    /// <summary>
+    /// Adds relayed reports for unreachable members. They are for display only: a node with
+    /// <see cref="NodeReport.Via"/> cannot be called from here.
+    /// </summary>
     public static async Task<ClusterView> AddAsync(
         ClusterView view, KvorumClient client, TimeSpan timeout, CancellationToken cancel)
     {

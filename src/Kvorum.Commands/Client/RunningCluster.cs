@@ -12,8 +12,8 @@ using Kvorum.Storage;
 namespace Kvorum.Commands.Client;
 
 /// <summary>
-/// What a running 'up' publishes in its data directory for other commands. It counts only while 'up' holds the lock,
-/// so a cluster that has stopped, even by SIGKILL, redirects nobody.
+/// The connection details that a running 'up' publishes in its data directory for other commands. They are valid only
+/// while 'up' holds its lock, so a stopped or killed cluster's file is ignored.
 /// </summary>
 /// <param name="Endpoints">Comma-separated client URLs.</param>
 internal sealed partial record RunningCluster(int Pid, string Endpoints, string? CaPath)
@@ -29,7 +29,9 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     public static TimeSpan LockWait { get; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The cluster in the current directory or its kvorum-data, also one that is just starting.</summary>
-    /// <param name="otherwise">If something listens here, no 'up' is awaited that has no lock yet.</param>
+    /// <param name="otherwise">
+    /// The default endpoint. If it accepts connections, there is no wait for an 'up' to take its lock.
+    /// </param>
     public static RunningCluster? WaitForNearby(Uri otherwise)
     {
         for (var watch = Stopwatch.StartNew(); ; Thread.Sleep(50))
@@ -64,7 +66,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException or FormatException
             or KeyNotFoundException or InvalidOperationException)
         {
-            return null; // It is just starting, or belongs to another user.
+            return null; // The cluster is still starting, or belongs to another user.
         }
     }
 
@@ -144,7 +146,10 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
         }
     }
 
-    /// <summary>Commands send credentials to the file's URLs, so another user's file never counts.</summary>
+    /// <summary>
+    /// Whether the current user owns the file. Commands send credentials to its URLs, so another user's file is
+    /// ignored.
+    /// </summary>
     private static bool IsOwn(string path)
     {
         if (OperatingSystem.IsWindows())

@@ -4,7 +4,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>What a client needs for https:// endpoints; names as etcdctl has them.</summary>
+/// <summary>The TLS options for https:// endpoints, named as in etcdctl.</summary>
 internal sealed class TlsOptions
 {
     private readonly Option<string?> _trustedCa = Of("--cacert",

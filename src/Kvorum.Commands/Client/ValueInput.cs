@@ -3,7 +3,7 @@ namespace Kvorum.Commands.Client;
 /// <summary>A value from the command line, or from stdin when it is written as '-'.</summary>
 internal static class ValueInput
 {
-    /// <summary>What a node accepts at most, whatever its max-request-bytes.</summary>
+    /// <summary>The largest value that a node can accept with any max-request-bytes.</summary>
     private static readonly int BytesMax = Kv.CommandLimits.Ceiling.ValueBytes;
 
     public static async Task<byte[]> ReadAsync(string value, CancellationToken cancel)

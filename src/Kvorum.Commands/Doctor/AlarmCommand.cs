@@ -6,7 +6,7 @@ using Kvorum.Commands.Members;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum alarm': lists and clears alarms, through etcd's API so that every release responds.</summary>
+/// <summary>'kvorum alarm': lists and clears alarms. It uses etcd's API, which every release supports.</summary>
 internal static class AlarmCommand
 {
     public static Command Create() => new("alarm", "List or clear the NOSPACE and CORRUPT alarms.")
@@ -24,7 +24,7 @@ internal static class AlarmCommand
         {
             var found = await call(cluster, cancel).ConfigureAwait(false);
 
-            // CORRUPT refuses every read that needs a quorum.
+            // Use a local read, because a CORRUPT alarm blocks reads that need a quorum.
             var members = found.Count == 0
                 ? null
                 : await new MemberCalls(cluster).ListLocallyAsync(cancel).ConfigureAwait(false);

@@ -5,7 +5,7 @@ using Kvorum.Commands.Members;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum check': whether a running cluster is what it should be.</summary>
+/// <summary>'kvorum check consistency': compares the data of a running cluster's nodes.</summary>
 internal static class CheckCommand
 {
     public static Command Create() => new("check", "Check a running cluster.") { Consistency() };

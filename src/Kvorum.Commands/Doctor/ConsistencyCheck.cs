@@ -6,14 +6,14 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>What came of comparing the replicas.</summary>
-/// <param name="State">All effects of the log up to one index; null when no index was common in time.</param>
-/// <param name="Keys">All keys with their history up to one revision; null when they could not be compared.</param>
+/// <summary>The result of comparing the replicas.</summary>
+/// <param name="State">The state hashes at one log index; null if no common index was found in time.</param>
+/// <param name="Keys">The hashes of all keys and their history at one revision; null if unavailable.</param>
 /// <param name="Missing">Nodes that did not take part, and why.</param>
 internal sealed record ConsistencyResult(
     HashComparison? State, HashComparison? Keys, IReadOnlyList<(string Node, string Why)> Missing)
 {
-    /// <summary>One for each node that has a Redis mirror; null when nobody asked for them.</summary>
+    /// <summary>A result for each node that has a Redis mirror; null without --mirrors.</summary>
     public IReadOnlyList<MirrorResult>? Mirrors { get; init; }
 
     /// <summary>Endpoints that did not respond and belong to no member, such as that of a replaced one.</summary>
@@ -21,33 +21,39 @@ internal sealed record ConsistencyResult(
 
     public bool AreNodesEqual => State is not { IsEqual: false } && Keys is not { IsEqual: false };
 
-    /// <summary>Null: not decided, because a node or mirror is missing or nothing could be compared.</summary>
+    /// <summary>
+    /// Whether all copies are equal; null if a node or mirror is missing or the keys could not be compared.
+    /// </summary>
     public bool? IsConsistent => !AreNodesEqual || Mirrors?.Any(one => one.Found is { IsEqual: false }) == true ? false
         : Missing.Count == 0 && Keys is not null && Mirrors?.All(one => one.Found is not null) != false ? true
         : null;
 }
 
 /// <summary>
-/// Compares all replicas in two ways. The state hash runs along with the log and covers everything in it, but two nodes
-/// must be caught at one index, which a busy cluster rarely allows. The hash of all keys is computed anew from what
-/// each node has, at a revision that all have reached, and so works under any load.
+/// Compares all replicas in two ways. The running state hash covers every log entry, but requires observing the nodes
+/// at the same index, which a busy cluster rarely allows. The key hash is computed on demand at a revision that all
+/// nodes have reached, so it works under any load.
 /// </summary>
 internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
-    /// <summary>Nodes that have not stood at one index by then are busy.</summary>
+    /// <summary>How long to poll for a log index that all nodes have reported.</summary>
     public static readonly TimeSpan CommonIndexMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>What a node has for an answer, however late it is asked.</summary>
+    /// <summary>The minimum timeout of a request, even after the overall time limit.</summary>
     private static readonly TimeSpan QuestionMin = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
-    /// <summary>For the next question. No node is called silent because another one took all the time.</summary>
+    /// <summary>
+    /// The next request's timeout. It has a minimum, so that one slow node cannot make the others seem unresponsive.
+    /// </summary>
     private TimeSpan Left => timeout - _clock.Elapsed is var left && left > QuestionMin ? left : QuestionMin;
 
-    /// <exception cref="CommandFailedException">No node answers, or they are nodes of several clusters.</exception>
+    /// <exception cref="CommandFailedException">
+    /// No node responds, or the nodes belong to different clusters.
+    /// </exception>
     public async Task<ConsistencyResult> RunAsync(CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(client, endpoints, timeout, cancel).ConfigureAwait(false);
@@ -66,7 +72,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
                 ExitCode.Usage, "The endpoints belong to different clusters.");
         }
 
-        _clock.Restart(); // A node that hung must not take the time of the others.
+        _clock.Restart(); // Time spent waiting for a hung node must not count against the others.
         var areAllHere = view.Membership?.Members is { Count: > 0 } members // A node that repairs its log lists none.
             && members.All(member => nodes.Any(node => node.NodeId == member.Id));
         var silent = view.Nodes.Where(node => node.Problem is not null).ToArray();
@@ -112,8 +118,8 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
             .Select(endpoint => NodeQuestion.AskAsync(client, endpoint, Left, cancel)));
 
     /// <summary>
-    /// At the revision of the node that is least far. A compaction between two answers makes them incomparable, and is
-    /// no difference: then it begins anew.
+    /// Compares the key hashes at the lowest revision of any node. It retries if a concurrent compaction makes the
+    /// hashes incomparable.
     /// </summary>
     private async Task<(HashComparison? Keys, (string Node, string Why)? Problem)> CompareKeysAsync(
         NodeReport[] nodes, CancellationToken cancel)
@@ -147,7 +153,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
 
     private async Task<KeysHash> HashAsync(NodeReport node, long revision, CancellationToken cancel)
     {
-        var endpoint = node.Endpoint ?? endpoints[0]; // A node that has answered has one.
+        var endpoint = node.Endpoint ?? endpoints[0]; // A node that responded always has an endpoint.
         var attempt = await client.HashAtAsync(endpoint, revision, Left, cancel).ConfigureAwait(false);
         return attempt.Answer is { } answer
             ? new KeysHash(node.Name, answer.Hash.ToString(CultureInfo.InvariantCulture), answer.CompactRevision, null)

@@ -6,10 +6,10 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum doctor': what is wrong with a cluster, and what to do.</summary>
+/// <summary>'kvorum doctor': lists a cluster's problems and their remedies.</summary>
 internal static class DoctorCommand
 {
-    /// <summary>A node that takes longer to say how it is has not answered.</summary>
+    /// <summary>The timeout of a status request, after which the node counts as unresponsive.</summary>
     public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(5);
 
     public static Command Create()
@@ -84,7 +84,7 @@ internal static class DoctorCommand
         ["shortages"] = ShortagesOf(checkup).ToJson(),
     });
 
-    /// <summary>These are not findings: a wait, or a refusal that has passed, does not fail the command.</summary>
+    /// <summary>Describes recent resource shortages. They are not findings, so they do not fail the command.</summary>
     private static IEnumerable<string> ShortagesOf(Checkup checkup) => checkup.Answered.SelectMany(
         node => (node.Now.SelfCheck?.Shortages ?? []).Select(shortage => $"Recently on {node.Name}: {shortage}"));
 }

@@ -5,10 +5,10 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>Asks every node for all it tells, twice: what grows or stays tells more than what is.</summary>
+/// <summary>Samples every node's status, readiness and metrics twice, so that the diagnosis can see trends.</summary>
 internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
-    /// <summary>Between the two looks; longer than a usual election.</summary>
+    /// <summary>The time between the two samples, which exceeds a typical election.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromSeconds(2);
 
     public async Task<Checkup> RunAsync(CancellationToken cancel)
@@ -16,7 +16,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         var clock = Stopwatch.StartNew();
         var (_, before) = await LookAsync(timeout, cancel).ConfigureAwait(false);
 
-        // Waiting for a node that hangs has been pause enough, and need not take as long again.
+        // If a hung node used up the timeout, skip the pause and shorten the second timeout.
         var hasWaited = clock.Elapsed >= timeout && timeout >= Pause;
         if (!hasWaited && before.Any(look => look.Report.Problem is null))
         {
@@ -45,7 +45,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         return (view.Membership, looks);
     }
 
-    /// <summary>The checks that fail, of those a node makes of itself.</summary>
+    /// <summary>Returns the node's failing readiness checks, or null.</summary>
     private async Task<string?> NotReadyAsync(NodeReport node, CancellationToken cancel) =>
         await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false)
             is { Outcome: not AttemptOutcome.Answered, Answer: { } answer }

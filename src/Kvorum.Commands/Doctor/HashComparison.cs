@@ -1,13 +1,13 @@
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>Hashes of several nodes that belong to one point, so that they must be equal.</summary>
+/// <summary>The hashes of several nodes at the same log index or revision, which must be equal.</summary>
 /// <param name="At">The log index or revision.</param>
-/// <param name="Hashes">By node, in the order of names.</param>
+/// <param name="Hashes">Each node's hash, sorted by node name.</param>
 internal sealed record HashComparison(long At, IReadOnlyList<(string Node, string Hash)> Hashes)
 {
     public bool IsEqual => Hashes.Select(one => one.Hash).Distinct().Count() <= 1;
 
-    /// <summary>Who differs, in words; only when somebody does.</summary>
+    /// <summary>Describes which nodes differ. Call it only if <see cref="IsEqual"/> is false.</summary>
     public string Difference()
     {
         var groups = Hashes.GroupBy(one => one.Hash).OrderByDescending(group => group.Count()).ToArray();
@@ -23,8 +23,8 @@ internal sealed record HashComparison(long At, IReadOnlyList<(string Node, strin
 }
 
 /// <summary>
-/// What nodes told of their state, each at the index it had then. While much is written two nodes seldom stand at the
-/// same one, so all that was told is kept until an index is found that all have named.
+/// Collects the state hashes that nodes report, by log index. Under load, nodes are rarely at the same index at once,
+/// so all reports are kept until one index has a hash from every node.
 /// </summary>
 internal sealed class StateHashes(IReadOnlyList<string> nodes)
 {
@@ -41,7 +41,8 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
     }
 
     /// <summary>
-    /// The newest index that all nodes have named, or one at which some already differ; null while there is neither.
+    /// Returns the first index with differing hashes, or else the newest one that all nodes have reported; null if
+    /// there is neither.
     /// </summary>
     public HashComparison? Compare()
     {

@@ -7,7 +7,7 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum health': the yes or no that a container engine or a script asks for.</summary>
+/// <summary>'kvorum health': a readiness or liveness probe for container engines and scripts.</summary>
 internal static class HealthCommand
 {
     private const string FailedCheck = "[-]";
@@ -48,7 +48,7 @@ internal static class HealthCommand
             await Task.Delay(Pause, cancel).ConfigureAwait(false);
             var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
 
-            // An attempt that the deadline cut short says less than the one before it.
+            // Keep the previous result if the deadline cut this attempt short, because it is more informative.
             state = next.HasAnswered || clock.Elapsed < timeout - Pause ? next : state;
         }
 
@@ -68,7 +68,9 @@ internal static class HealthCommand
         };
     }
 
-    /// <summary>Of a list of checks those that failed; of anything else all of it.</summary>
+    /// <summary>
+    /// Extracts the reasons of the failed checks, or returns the whole error if the response lists none.
+    /// </summary>
     private static string FailuresOf(RestResponse answer)
     {
         var failed = answer.Text.Split('\n')
@@ -100,6 +102,6 @@ internal static class HealthCommand
         ["reason"] = state.Failure,
     }).ToJson());
 
-    /// <param name="Failure">Null when it is well.</param>
+    /// <param name="Failure">The reason for the failure; null if the endpoint is healthy.</param>
     private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure, FailureCauses Causes = default);
 }

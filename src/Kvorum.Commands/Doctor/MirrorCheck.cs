@@ -6,20 +6,19 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>What came of comparing one node's Redis mirror with it.</summary>
-/// <param name="Found">Null when it was not compared.</param>
-/// <param name="Problem">Why not.</param>
+/// <summary>The result of comparing a node with its Redis mirror.</summary>
+/// <param name="Found">The comparison; null if it did not complete.</param>
+/// <param name="Problem">Why the comparison did not complete.</param>
 internal sealed record MirrorResult(string Node, string Url, MirrorComparison? Found, string? Problem);
 
 /// <summary>
-/// Lets every node compare its mirror with what it has, key by key. With the nodes equal among each other, all mirrors
-/// are equal to all nodes.
+/// Makes each node compare its Redis mirror with its own keys. If the nodes are also equal, all copies are.
 /// </summary>
 internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
-    /// <returns>One for each node that has a mirror.</returns>
+    /// <returns>A result for each node that has a mirror.</returns>
     public async Task<IReadOnlyList<MirrorResult>> RunAsync(CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(client, endpoints, timeout, cancel).ConfigureAwait(false);

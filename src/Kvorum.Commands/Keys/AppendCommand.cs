@@ -32,10 +32,9 @@ internal static class AppendCommand
     }
 
     /// <summary>
-    /// Adds a text to the list of a key: as a transaction, because its answer has the revision and the length of the
-    /// list.
+    /// Builds an append request. It is a transaction, whose response includes the revision and the list's length.
     /// </summary>
-    /// <exception cref="UsageException">It is no text.</exception>
+    /// <exception cref="UsageException">The item is not valid UTF-8.</exception>
     public static RestRequest CallOf(string key, byte[] text)
     {
         var item = Utf8.IsValid(text)

@@ -6,13 +6,13 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>Keys and values, which are bytes, in output that is text.</summary>
+/// <summary>Formats binary keys and values for text and JSON output.</summary>
 internal static class ByteText
 {
-    /// <summary>One line, whatever the bytes are, and nothing in it that acts on a terminal.</summary>
+    /// <summary>Formats bytes as a single line, with control characters escaped.</summary>
     public static string Shown(Bytes bytes) => ShownText.Of(bytes.Span);
 
-    /// <summary>The same for a column of a table: a long one ends with how long it is.</summary>
+    /// <summary>Formats bytes for a table cell. A long value is truncated and followed by its size.</summary>
     public static string Short(Bytes bytes)
     {
         const int BytesMax = 60;
@@ -27,7 +27,7 @@ internal static class ByteText
             return Shown(bytes);
         }
 
-        // Not in the middle of a character.
+        // Back up over UTF-8 continuation bytes, to avoid splitting a character.
         var end = BytesMax;
         while (end > BytesMax - 4 && (bytes.Span[end] & 0xC0) == 0x80)
         {
@@ -38,7 +38,9 @@ internal static class ByteText
             CultureInfo.InvariantCulture, $"{Shown(bytes.Memory[..end])}… ({bytes.Length:N0} bytes)");
     }
 
-    /// <summary>Text as it is; other bytes as base64, and a second member that says so.</summary>
+    /// <summary>
+    /// Adds bytes as a JSON string. Invalid UTF-8 is written as base64, with a NAME_encoding property.
+    /// </summary>
     public static JsonObject With(this JsonObject json, string name, Bytes bytes)
     {
         var isText = Utf8.IsValid(bytes.Span);

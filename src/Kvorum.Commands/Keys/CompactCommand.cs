@@ -3,7 +3,7 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum compact REVISION': forgets how the store was before.</summary>
+/// <summary>'kvorum compact REVISION': discards the history before a revision.</summary>
 internal static class CompactCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum del KEY': removes a key, or all that begin so.</summary>
+/// <summary>'kvorum del KEY': deletes a key, or all keys with a prefix.</summary>
 internal static class DelCommand
 {
     public static Command Create()
@@ -21,7 +21,7 @@ internal static class DelCommand
             var isPrefix = parsed.GetValue(prefix);
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), isPrefix);
 
-            // A transaction, because its answer has the revision and the number.
+            // Use a transaction, whose response has both the revision and the number of deleted keys.
             var done = await cluster.CommitAsync(new Transaction().Then(Step.Delete(range)), cancel: cancel)
                 .ConfigureAwait(false);
             var deleted = done.Steps[0].DeletedCount;

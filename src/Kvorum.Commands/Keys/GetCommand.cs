@@ -4,7 +4,7 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum get KEY': writes the value to stdout, byte for byte; or lists the keys that begin so.</summary>
+/// <summary>'kvorum get KEY': writes a value to stdout byte for byte, or lists the keys with a prefix.</summary>
 internal static class GetCommand
 {
     public static Command Create()

@@ -3,7 +3,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>Keys in JSON, the same in every command.</summary>
+/// <summary>The JSON form of a key-value pair, shared by all commands.</summary>
 internal static class KeyJson
 {
     public static JsonObject Of(KeyValue item, bool isKeyOnly = false) => new JsonObject().With(item, isKeyOnly);

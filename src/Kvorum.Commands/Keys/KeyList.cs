@@ -8,10 +8,10 @@ namespace Kvorum.Commands.Keys;
 /// <summary>Reads a range of keys page by page, all at one revision, and prints it.</summary>
 internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions options)
 {
-    /// <summary>A table is for eyes: it has this many keys at most, unless more are asked for.</summary>
+    /// <summary>The maximum number of rows in a table if --limit is not given.</summary>
     private const int TableRowsMax = 1_000;
 
-    /// <summary>JSON is written out at this size: escaped, a page can take six times its own.</summary>
+    /// <summary>The buffer size at which JSON is flushed. Escaping can make a page six times larger.</summary>
     private const int PendingBytesMax = 64 << 10;
 
     public Task PrintAsync(string format, CancellationToken cancel) => format switch
@@ -21,7 +21,7 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         _ => PrintTableAsync(cancel),
     };
 
-    /// <summary>The document is written while the pages come, however many they are.</summary>
+    /// <summary>Streams the JSON document as the pages arrive.</summary>
     private async Task PrintJsonAsync(CancellationToken cancel)
     {
         var output = Console.OpenStandardOutput();

@@ -9,15 +9,15 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum lease': keys that end by themselves unless somebody renews their lease.</summary>
+/// <summary>'kvorum lease': grants, renews, lists and revokes leases.</summary>
 internal static class LeaseCommand
 {
     private const int RenewalsPerTtl = 3;
 
-    /// <summary>Between two renewals, however long the lease lasts.</summary>
+    /// <summary>The longest interval between renewals, regardless of the TTL.</summary>
     private static readonly TimeSpan PauseMax = TimeSpan.FromDays(1);
 
-    /// <summary>Between two tries when no node answers.</summary>
+    /// <summary>The delay before a failed renewal is retried.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan UserWaitMax = TimeSpan.FromSeconds(3);
@@ -41,7 +41,7 @@ internal static class LeaseCommand
             return await ShowAsync(cluster, id, format, cancel).ConfigureAwait(false);
         }
 
-        Console.WriteLine(LeaseText.Of(id)); // Before anything else can go wrong: nobody else knows the id.
+        Console.WriteLine(LeaseText.Of(id)); // Print the id before any other request can fail.
         return ExitCode.Done;
     }
 
@@ -154,8 +154,8 @@ internal static class LeaseCommand
     private static CommandFailedException NotFound(long id) =>
         new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
 
-    /// <summary>etcd's API does not say who was granted a lease, but the listing of its lock does.</summary>
-    /// <returns>Null unless it is a lock's lease and the first endpoint tells promptly.</returns>
+    /// <summary>Finds a lease's user in the lock listing, because etcd's API does not report it.</summary>
+    /// <returns>Null unless the lease belongs to a lock and the first endpoint responds promptly.</returns>
     private static async Task<string?> UserOfAsync(KvorumClient cluster, LeaseState lease, CancellationToken cancel)
     {
         var id = $"{lease.Id:x}";

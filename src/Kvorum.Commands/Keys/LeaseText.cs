@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>Ids of leases, which are hexadecimal, as etcdctl has them.</summary>
+/// <summary>Parses and formats lease ids, which are hexadecimal as in etcdctl.</summary>
 internal static class LeaseText
 {
     private const string Expected = "a hexadecimal lease id from 'kvorum lease grant'";
@@ -13,7 +13,7 @@ internal static class LeaseText
     public static bool TryParse(string text, out long id) =>
         long.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out id) && id != 0;
 
-    /// <exception cref="UsageException">It is none.</exception>
+    /// <exception cref="UsageException">The text is not a lease id.</exception>
     public static long Parse(string name, string text) =>
         TryParse(text, out var id) ? id : throw new UsageException($"{name}: expected {Expected}, found '{text}'.");
 

@@ -10,7 +10,7 @@ namespace Kvorum.Commands.Keys;
 /// <summary>'kvorum watch KEY': a line for each change, until Ctrl-C.</summary>
 internal static class WatchCommand
 {
-    /// <summary>A break that is mended sooner is not worth a word.</summary>
+    /// <summary>How often the connection state is checked. Shorter interruptions may go unreported.</summary>
     private static readonly TimeSpan BreakTold = TimeSpan.FromSeconds(2);
 
     public static Command Create()
@@ -34,7 +34,7 @@ internal static class WatchCommand
             var range = KeyCalls.RangeOf(parsed.GetRequiredValue(key), parsed.GetValue(prefix));
             using var cluster = await client.OpenAllAsync(parsed, stop).ConfigureAwait(false);
 
-            // Nobody there: then it ends now, with the usual message, and does not wait for ever.
+            // This read fails if the cluster is unreachable, whereas the watch would retry forever.
             var next = await NextRevisionAsync(cluster, range, stop).ConfigureAwait(false);
             var start = parsed.GetValue(from) ?? next;
             var options = new WatchOptions { FromRevision = start, WithPrevious = parsed.GetValue(previous) };
@@ -73,7 +73,7 @@ internal static class WatchCommand
         }
     }
 
-    /// <summary>A watch goes on by itself; whoever waits for news should know that nobody brings any.</summary>
+    /// <summary>Reports disconnects and reconnects on stderr, which the watch itself would hide.</summary>
     private static async Task TellBreaksAsync(KvorumClientOptions options, Watcher watcher, CancellationToken end)
     {
         var (wasConnected, told) = (true, Array.Empty<string>());
@@ -98,7 +98,10 @@ internal static class WatchCommand
         }
     }
 
-    /// <summary>Uses a new client, because a client diagnoses only endpoints that have never responded.</summary>
+    /// <summary>
+    /// Explains why endpoints are unreachable. It uses a new client, because a client diagnoses only endpoints that
+    /// have never responded.
+    /// </summary>
     private static async Task<string[]> FindCausesAsync(KvorumClientOptions options, CancellationToken cancel)
     {
         using var fresh = new KvorumClient(options);

@@ -4,13 +4,16 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Kubernetes;
 
-/// <summary>The API server, as the service account of this pod reaches it in the pod's namespace.</summary>
+/// <summary>A minimal Kubernetes API client that uses this pod's service account and namespace.</summary>
 internal sealed class KubernetesApi : IDisposable
 {
     private const string Account = "/var/run/secrets/kubernetes.io/serviceaccount";
     private const int ResponseBytesMax = 4 * 1024 * 1024;
 
-    /// <summary>That refusal is a status 500 without a reason (pkg/registry/core/pod/storage/eviction.go).</summary>
+    /// <summary>
+    /// The text that identifies an eviction refused for overlapping budgets, which is a status 500 without a reason
+    /// code (pkg/registry/core/pod/storage/eviction.go).
+    /// </summary>
     private const string SeveralBudgets = "more than one PodDisruptionBudget";
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(20);
@@ -18,7 +21,7 @@ internal sealed class KubernetesApi : IDisposable
     private readonly HttpClient _http;
     private readonly string _namespace;
 
-    /// <exception cref="UsageException">This is no pod with a service account.</exception>
+    /// <exception cref="UsageException">The program is not running in a pod with a service account.</exception>
     public KubernetesApi()
     {
         if (Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_HOST") is not { Length: > 0 } host
@@ -57,7 +60,10 @@ internal sealed class KubernetesApi : IDisposable
         }
     }
 
-    /// <summary>Does nothing unless we own the update strategy. No request can change it without owning it.</summary>
+    /// <summary>
+    /// Gives up field ownership of the update strategy, if this program has it. Every change of the field takes
+    /// ownership.
+    /// </summary>
     public Task DisownAsync(JsonNode set, CancellationToken cancel) => UpdateStrategy.Disowned(set) is { } fields
         ? ReplaceAsync(set, "/metadata/managedFields", fields, cancel)
         : Task.CompletedTask;
@@ -66,7 +72,7 @@ internal sealed class KubernetesApi : IDisposable
         HttpMethod.Delete, PodPath($"{pod["metadata"]?["name"]}"), new JsonObject { ["preconditions"] = AsSeen(pod) },
         cancel);
 
-    /// <summary>Fails if the disruption budget is used up, for example by a drain.</summary>
+    /// <summary>Evicts a pod. Fails if the disruption budget is used up, for example by a drain.</summary>
     public async Task EvictAsync(JsonNode pod, CancellationToken cancel)
     {
         var name = $"{pod["metadata"]?["name"]}";
@@ -75,7 +81,7 @@ internal sealed class KubernetesApi : IDisposable
             ["apiVersion"] = "policy/v1",
             ["kind"] = "Eviction",
             ["metadata"] = new JsonObject { ["name"] = name },
-            // An eviction first changes the pod, so its version cannot be a condition.
+            // An eviction modifies the pod first, so its resourceVersion cannot be the precondition.
             ["deleteOptions"] = new JsonObject
             {
                 ["preconditions"] = new JsonObject { ["uid"] = $"{pod["metadata"]?["uid"]}" },
@@ -102,7 +108,10 @@ internal sealed class KubernetesApi : IDisposable
 
     private string PodPath(string name) => $"/api/v1/namespaces/{_namespace}/pods/{name}";
 
-    /// <summary>Fails if the specification has changed since it was read. The status changes all the time.</summary>
+    /// <summary>
+    /// Replaces a field, provided that the spec is unchanged. It tests the generation, because the status changes
+    /// constantly.
+    /// </summary>
     private Task<JsonNode?> ReplaceAsync(JsonNode set, string field, JsonNode value, CancellationToken cancel)
     {
         var (name, generation) = ($"{set["metadata"]?["name"]}", (long?)set["metadata"]?["generation"]);
@@ -118,7 +127,7 @@ internal sealed class KubernetesApi : IDisposable
     private async Task<JsonNode?> SendAsync(HttpMethod method, string path, JsonNode? body, CancellationToken cancel)
     {
         using var request = new HttpRequestMessage(method, path);
-        var token = await File.ReadAllTextAsync($"{Account}/token", cancel).ConfigureAwait(false); // It is rotated.
+        var token = await File.ReadAllTextAsync($"{Account}/token", cancel).ConfigureAwait(false); // Tokens rotate.
         request.Headers.Authorization = new("Bearer", token.Trim());
         var type = method == HttpMethod.Patch ? "application/json-patch+json" : "application/json";
         request.Content = body is null ? null : new StringContent(body.ToJsonString(), null, type);

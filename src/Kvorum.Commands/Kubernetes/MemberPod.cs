@@ -2,10 +2,13 @@ using System.Text.Json.Nodes;
 
 namespace Kvorum.Commands.Kubernetes;
 
-/// <summary>What a pod's status says about its member.</summary>
+/// <summary>Interprets the Kubernetes status of one member's pod.</summary>
 internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
 {
-    /// <summary>Longer than an election or a restart, during which a pod that is not ready may still vote.</summary>
+    /// <summary>
+    /// How long a pod must be unready to count as down. It exceeds an election or a restart, during which an unready
+    /// pod may still vote.
+    /// </summary>
     public static readonly TimeSpan OutageMin = TimeSpan.FromMinutes(1);
 
     /// <summary>Kubernetes rounds times to seconds.</summary>
@@ -19,21 +22,21 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
 
     public bool IsTerminating => DeletedAt is not null;
 
-    /// <summary>It has outlived its grace period by far, as on a dead node.</summary>
+    /// <summary>Whether the pod is still terminating long after its grace period, as on a dead node.</summary>
     public bool IsAbandoned => now - DeletedAt >= OutageMin;
 
     public bool IsReady => !IsTerminating && (string?)ReadyCondition?["status"] == "True";
 
-    /// <summary>How long it has been ready, or not ready.</summary>
+    /// <summary>The time since the pod's readiness last changed.</summary>
     public TimeSpan? Unchanged =>
         now - (DateTimeOffset?)(ReadyCondition?["lastTransitionTime"] ?? json["metadata"]?["creationTimestamp"]);
 
     public bool IsRunning => Container?["state"]?["running"] is not null;
 
-    /// <summary>It has passed its startup probe, and has not just crashed.</summary>
+    /// <summary>Whether the container has passed its startup probe and has not restarted recently.</summary>
     public bool HasStarted => IsRunning && (bool?)Container?["started"] is not false && !HasJustRestarted;
 
-    /// <summary>It may lack nothing but a quorum.</summary>
+    /// <summary>Whether the pod is ready, or may be unready only for lack of a quorum.</summary>
     public bool MayWork => IsReady || (IsRunning && !WasNeverReady);
 
     private DateTimeOffset? DeletedAt => (DateTimeOffset?)json["metadata"]?["deletionTimestamp"];
@@ -41,14 +44,16 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
     private JsonNode? ReadyCondition =>
         json["status"]?["conditions"]?.AsArray().FirstOrDefault(condition => (string?)condition?["type"] == "Ready");
 
-    /// <summary>Not a sidecar, which an admission webhook may have added.</summary>
+    /// <summary>The status of the kvorum container. An admission webhook may have added sidecars.</summary>
     private JsonNode? Container =>
         json["status"]?["containerStatuses"]?.AsArray().FirstOrDefault(one => (string?)one?["name"] == "kvorum");
 
     private bool HasJustRestarted => (int?)Container?["restartCount"] > 0
         && now - (DateTimeOffset?)Container?["state"]?["running"]?["startedAt"] < OutageMin;
 
-    /// <summary>The kubelet's first report sets both times.</summary>
+    /// <summary>
+    /// Whether readiness is unchanged since the kubelet's first report, which sets both of the compared times.
+    /// </summary>
     private bool WasNeverReady => (DateTimeOffset?)ReadyCondition?["lastTransitionTime"]
         - (DateTimeOffset?)json["status"]?["startTime"] <= Precision;
 }

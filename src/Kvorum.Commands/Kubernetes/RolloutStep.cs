@@ -2,10 +2,12 @@ using System.Text.Json.Nodes;
 
 namespace Kvorum.Commands.Kubernetes;
 
-/// <summary>What brings the pods of a StatefulSet closer to its template without stopping a needed member.</summary>
+/// <summary>
+/// The next action that moves a StatefulSet's pods toward its template without stopping a member that the quorum needs.
+/// </summary>
 internal abstract record RolloutStep
 {
-    /// <summary>The step that needs no look at the pods, if there is one.</summary>
+    /// <summary>Chooses the step from the StatefulSet alone; null if the pods must be inspected.</summary>
     public static RolloutStep? Of(JsonNode set)
     {
         var status = set["status"];
@@ -22,7 +24,7 @@ internal abstract record RolloutStep
         return UpdateStrategy.IsGuarded(set) ? null : new Wait("Kubernetes' own rolling update");
     }
 
-    /// <param name="found">By ordinal; null for a pod that does not exist.</param>
+    /// <param name="found">The pods by ordinal, with null for one that does not exist.</param>
     public static RolloutStep Of(JsonNode set, IReadOnlyList<JsonNode?> found, DateTimeOffset now)
     {
         var (revision, isOnDelete) = ((string?)set["status"]?["updateRevision"], UpdateStrategy.IsOnDelete(set));
@@ -37,7 +39,7 @@ internal abstract record RolloutStep
                 : new Wait("the removal of the restore values, because a restore cannot replace a running cluster");
         }
 
-        // While the template is on trial, a pod that someone else deletes returns with the one that worked.
+        // Until a pod is ready on the new template, a pod deleted by another party must return with the old one.
         var step = Next(set, pods, updated, outdated);
         var isAwaitingPod = updated.Any(pod => pod.IsReady)
             ? pods.Any(pod => pod is null or { IsTerminating: true })
@@ -56,11 +58,12 @@ internal abstract record RolloutStep
         var isOnTrial = (updated.Length > 0 || pods.Any(IsReturning)) && !updated.Any(pod => pod.IsReady);
         var isMajorityReady = pods.Count(pod => pod is { IsReady: true }) > pods.Length / 2;
 
-        // No pod can be ready without a majority. The trial may seek one if the outdated pods cannot be one themselves.
+        // No pod can be ready without a majority. If the outdated pods cannot form one, more pods may get the unproven
+        // template.
         var mayWidenTrial = updated.Any(pod => pod.HasStarted)
             && (updated.Length > pods.Length / 2 || !outdated.Any(pod => pod.MayWork));
 
-        // The new template may be the repair, so these go first.
+        // Replace failed pods first, because the new template may fix them.
         if (outdated.FirstOrDefault(pod => !pod.IsReady && MayReplace(pod)) is { } failed)
         {
             return new Delete(failed.Json);
@@ -90,14 +93,15 @@ internal abstract record RolloutStep
 
     private static bool IsReturning(MemberPod? pod) => pod is null or { IsTerminating: true, IsAbandoned: false };
 
-    /// <summary>Every pod has been ready for minReadySeconds, and none is left from a larger cluster.</summary>
+    /// <summary>Whether every pod has been ready for minReadySeconds, and none is left from a scale-down.</summary>
     private static bool IsAvailable(JsonNode set) =>
         (int?)set["status"]?["replicas"] == ReplicasOf(set)
         && (int?)set["status"]?["availableReplicas"] == ReplicasOf(set);
 
     /// <summary>
-    /// The restore step does nothing while the cluster serves. Helm refuses to add it, except by a rollback, but
-    /// 'helm template' cannot see the cluster. A webhook may have put a wrapper before the pod's arguments.
+    /// Whether the template requests a new restore, which would do nothing while the cluster serves. Helm refuses to
+    /// add one, except by a rollback, but 'helm template' cannot see the cluster. Only the end of the arguments is
+    /// compared, because a webhook may have prepended a wrapper.
     /// </summary>
     private static bool WouldSkipRestore(JsonNode set, MemberPod serving) =>
         RestoreOf(set["spec"]?["template"]) is { } requested && (RestoreOf(serving.Json) is { } done
@@ -120,7 +124,7 @@ internal abstract record RolloutStep
 
     public sealed record SetStrategy(bool IsOnDelete) : RolloutStep;
 
-    /// <summary>A pod that the quorum does not need. The disruption budget may refuse to evict it.</summary>
+    /// <summary>Deletes a pod that the quorum does not need. The disruption budget might refuse an eviction.</summary>
     public sealed record Delete(JsonNode Pod) : RolloutStep;
 
     public sealed record Evict(JsonNode Pod) : RolloutStep;

@@ -11,7 +11,7 @@ internal static class UpdateStrategy
     /// <summary>The name under which the API server records our changes.</summary>
     public const string FieldManager = "kvorum-rollout";
 
-    /// <summary>As in the chart.</summary>
+    /// <summary>The partition value from the Helm chart, which is above every pod's ordinal.</summary>
     private const int Partition = 9;
 
     public static bool IsOnDelete(JsonNode set) => (string?)set["spec"]?["updateStrategy"]?["type"] == "OnDelete";
@@ -25,8 +25,8 @@ internal static class UpdateStrategy
         : new() { ["type"] = "RollingUpdate", ["rollingUpdate"] = new JsonObject { ["partition"] = Partition } };
 
     /// <summary>
-    /// The managed fields with the strategy returned to whoever applies the StatefulSet. Otherwise that tool's next
-    /// server-side apply would conflict, or could not remove the partition.
+    /// Returns the managed fields with the strategy reassigned to the tool that applies the StatefulSet. Otherwise that
+    /// tool's next server-side apply would conflict, or could not remove the partition.
     /// </summary>
     /// <returns>Null if we own no field.</returns>
     public static JsonArray? Disowned(JsonNode set)

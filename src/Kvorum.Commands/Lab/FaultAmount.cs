@@ -6,8 +6,8 @@ using Kvorum.Server.Lab;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>The number that goes with a fault, as people write it.</summary>
-/// <param name="Name">As the help calls it.</param>
+/// <summary>A fault's numeric argument, such as a delay or a loss rate, with its parser.</summary>
+/// <param name="Name">The argument's name in the help.</param>
 /// <param name="Read">Throws <see cref="FormatException"/> with what was expected.</param>
 internal sealed record FaultAmount(string Name, string Description, Func<string, double> Read)
 {
@@ -15,7 +15,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
     private const long BytesPerSecondMin = 100;
     private const long BytesPerSecondMax = 1_000_000_000;
 
-    /// <summary>Needs a unit: a latency of 50 is unlikely to mean seconds.</summary>
+    /// <summary>A duration. It requires a unit, because a latency of 50 is unlikely to mean seconds.</summary>
     public static readonly FaultAmount Time = new(
         "TIME", "Such as 200ms or 1s.",
         text => Amount.Duration(text, 1, MinuteMilliseconds, needsUnit: true).TotalMilliseconds);
@@ -37,19 +37,19 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
         "FACTOR", "0.5 is half speed; 2 is double speed.",
         text =>
         {
-            var limits = FaultKind.Clock.Amount!; // It has one.
+            var limits = FaultKind.Clock.Amount!; // A clock fault always has an amount.
             var factor = Number(text, limits.Expected);
             return limits.Holds(factor) ? factor : throw new FormatException(limits.Expected);
         });
 
-    /// <summary>May be left out: one.</summary>
+    /// <summary>A number of messages, which defaults to 1.</summary>
     public static readonly FaultAmount Count = new(
         "COUNT", "Number of messages. [default: 1]", text => Amount.Count(text, 1, 1000))
     {
         Usual = "1",
     };
 
-    /// <summary>Null: it must be given.</summary>
+    /// <summary>The default value; null if the argument is required.</summary>
     public string? Usual { get; private init; }
 
     public Argument<string> Argument()
@@ -63,7 +63,7 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
         return argument;
     }
 
-    /// <exception cref="UsageException">It is no such number.</exception>
+    /// <exception cref="UsageException">The text is malformed or out of range.</exception>
     public double Of(string text) => OptionText.Read(Name, text, Read);
 
     private static double Number(string text, string expected) =>

@@ -3,17 +3,17 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>The <c>/lab</c> interface of a cluster: any node takes any request.</summary>
+/// <summary>A client for a cluster's <c>/lab</c> API, whose requests any node accepts.</summary>
 internal sealed class LabCalls(KvorumClient client)
 {
-    /// <summary>Faults carry it, so that people in front of the dashboard know who did it.</summary>
+    /// <summary>The owner recorded on each fault, which the dashboard shows as its origin.</summary>
     private const string Owner = "kvorum lab";
 
     private const string RouteNotFound = "urn:kvorum:problem:route-not-found";
     private const int NotFoundStatus = 404;
     private const int WrongStatus = 400;
 
-    /// <summary>How a refusal by a node begins, and what people typed there.</summary>
+    /// <summary>Maps the property name at the start of a node's error message to the command-line argument.</summary>
     private static readonly (string Property, string Argument)[] Arguments =
     [
         ("from:", "FROM:"), ("to:", "TO:"), ("nodes:", "NODE:"), ("groups:", "GROUP:"), ("Fault:", "FAULT:"),
@@ -23,20 +23,20 @@ internal sealed class LabCalls(KvorumClient client)
 
     public Task<byte[]> StatusAsync(CancellationToken cancel) => SendAsync(Status, cancel);
 
-    /// <param name="wish">Writes what makes this fault, into an open object.</param>
-    /// <param name="lasts">Null: until somebody ends it.</param>
+    /// <param name="wish">The request body that describes the fault.</param>
+    /// <param name="lasts">The fault's duration; null to keep it until it is cleared.</param>
     public Task<byte[]> BeginAsync(string path, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
     {
         wish.WithOptional("seconds", lasts?.TotalSeconds)["owner"] = Owner;
         return SendAsync(new RestRequest(HttpMethod.Post, path, wish), cancel);
     }
 
-    /// <summary>Nothing gets from one group to another.</summary>
+    /// <summary>Partitions the cluster into the given groups.</summary>
     public Task<byte[]> PartitionAsync(
         IEnumerable<IEnumerable<string>> groups, TimeSpan? lasts, CancellationToken cancel) =>
         BeginAsync("/lab/partition", lasts, new() { ["groups"] = groups.Select(OutputFormat.ToJson).ToJson() }, cancel);
 
-    /// <summary>Does something to one node: "stop", "kill", ….</summary>
+    /// <summary>Performs an action, such as "stop" or "kill", on one node.</summary>
     public Task<byte[]> DoAsync(string node, string action, TimeSpan? lasts, CancellationToken cancel) =>
         BeginAsync($"/lab/nodes/{Uri.EscapeDataString(node)}/{action}", lasts, [], cancel);
 

@@ -5,7 +5,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>'kvorum lab': breaks a cluster that was started with --lab, and heals it.</summary>
+/// <summary>'kvorum lab': injects and heals faults in a cluster that was started with --lab.</summary>
 internal static class LabCommand
 {
     private const string Everybody = "all";
@@ -118,7 +118,7 @@ internal static class LabCommand
         return Fault(kind, description, [from, to, number], async (parsed, lab, lasts, cancel) =>
         {
             var (sends, hears) = (parsed.GetRequiredValue(from), parsed.GetRequiredValue(to));
-            var much = amount?.Of(parsed.GetRequiredValue(number!)); // There is one for each amount.
+            var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
             var needsAll = sends == Everybody || hears == Everybody;
             var all = needsAll ? await NamesAsync(lab, cancel).ConfigureAwait(false) : [];
             var wish = new JsonObject
@@ -137,13 +137,13 @@ internal static class LabCommand
         var number = amount?.Argument();
         return Fault(kind, description, [nodes, number], (parsed, lab, lasts, cancel) =>
         {
-            var much = amount?.Of(parsed.GetRequiredValue(number!)); // There is one for each amount.
+            var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
             var wish = new JsonObject { ["kind"] = kind, ["nodes"] = NamesOf(parsed.GetRequiredValue(nodes)).ToJson() };
             return BeginAsync(lab, lasts, wish.WithOptional("amount", much), cancel);
         });
     }
 
-    /// <param name="done">What is told afterwards; {0} is the node.</param>
+    /// <param name="done">The success message, with {0} for the node.</param>
     private static Command Do(string action, string description, string done, bool isFault = false)
     {
         var nodes = new Argument<string>("NODE") { Description = "One or more nodes, such as n1,n2." };
@@ -154,7 +154,7 @@ internal static class LabCommand
         async Task<List<(string, byte[])>> DoAsync(
             ParseResult parsed, LabCalls lab, TimeSpan? lasts, CancellationToken cancel)
         {
-            // Before anything is done to the first of them.
+            // Validate all names before acting on any node.
             var known = await NamesAsync(lab, cancel).ConfigureAwait(false);
             var names = NamesOf(parsed.GetRequiredValue(nodes));
             if (names.FirstOrDefault(name => !known.Contains(name)) is { } unknown)

@@ -4,10 +4,10 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>What the commands of 'kvorum lab' share: endpoints, output, and how long a fault lasts.</summary>
+/// <summary>The options shared by the 'kvorum lab' commands: endpoints, output and fault duration.</summary>
 internal sealed class LabOptions
 {
-    /// <summary>Where 'kvorum up' puts its nodes: the first may be the one that was killed.</summary>
+    /// <summary>The default endpoints: five nodes of 'kvorum up', because the first may have been killed.</summary>
     public const string EndpointsUsual = "http://127.0.0.1:2379,http://127.0.0.1:2389,http://127.0.0.1:2399,"
         + "http://127.0.0.1:2409,http://127.0.0.1:2419";
 
@@ -23,7 +23,7 @@ internal sealed class LabOptions
 
     public ClientOptions Client { get; } = new();
 
-    /// <param name="isFault">It begins something that can end.</param>
+    /// <param name="isFault">Whether the command starts a fault, and so takes --for.</param>
     public void AddTo(Command command, bool isFault)
     {
         if (isFault)
@@ -40,7 +40,7 @@ internal sealed class LabOptions
     public KvorumClient Connect(ParseResult parsed) =>
         Client.Open(parsed, Client.Endpoints(parsed, EndpointsUsual), Client.Timeout(parsed));
 
-    /// <summary>Null: until somebody ends it.</summary>
+    /// <summary>The duration from --for; null to keep the fault until it is cleared.</summary>
     public TimeSpan? Lasts(ParseResult parsed) =>
         parsed.GetValue(_lasts) is { } text ? OptionText.Duration("--for", text, 100, DayMilliseconds) : null;
 }

@@ -7,11 +7,11 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>What the commands of 'kvorum lab' print.</summary>
+/// <summary>Formats the output of the 'kvorum lab' commands.</summary>
 internal static class LabOutput
 {
-    /// <summary>Answers of one command: a line for each for people, a document for programs.</summary>
-    /// <param name="told">Sentence and answer of each thing that was done.</param>
+    /// <summary>Prints a command's results, as a line for each or as one JSON document.</summary>
+    /// <param name="told">The message and the response body of each action.</param>
     public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> told)
     {
         if (format == OutputFormat.Table)
@@ -44,7 +44,7 @@ internal static class LabOutput
         }));
     }
 
-    /// <summary>"n1-7 cuts n1 → n2 for 30 s."</summary>
+    /// <summary>Describes a new fault, such as "n1-7 cuts n1 → n2 for 30 s."</summary>
     public static string Begun(byte[] answer)
     {
         var fault = NodeResponse.Read<LabFault>(answer);
@@ -78,10 +78,12 @@ internal static class LabOutput
         PrintTables(view, reports);
     }
 
-    /// <summary>The lab's answer, and in each node what it says of itself, by the names of 'kvorum status'.</summary>
+    /// <summary>
+    /// Adds each node's role, term and commit index to the lab's status, with the field names of 'kvorum status'.
+    /// </summary>
     private static string Json(byte[] answer, IReadOnlyList<NodeReport> reports)
     {
-        var status = JsonNode.Parse(answer)!; // A node's answer is an object with nodes that have names.
+        var status = JsonNode.Parse(answer)!; // The response is always an object with an array of named nodes.
         foreach (var node in status["nodes"]!.AsArray())
         {
             var report = ReportOf((string)node!["name"]!, reports);
@@ -141,7 +143,7 @@ internal static class LabOutput
         ];
     }
 
-    /// <summary>Null when the node did not answer.</summary>
+    /// <summary>Finds a node's status report; null if the node did not respond.</summary>
     private static NodeReport? ReportOf(string name, IReadOnlyList<NodeReport> reports) =>
         reports.FirstOrDefault(report => report.Problem is null && report.Name == name);
 

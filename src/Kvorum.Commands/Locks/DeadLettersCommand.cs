@@ -94,7 +94,9 @@ internal static class DeadLettersCommand
 
     private static Argument<string> Name() => new("NAME") { Description = "The queue, as 'kvorum queues' shows it." };
 
-    /// <summary>No error, because a queue that was drained has no keys either.</summary>
+    /// <summary>
+    /// Warns if the queue has no items. This is not an error, because a drained queue looks like an unknown one.
+    /// </summary>
     private static async Task WarnIfUnknownAsync(KvorumClient cluster, string name, CancellationToken cancel)
     {
         try
@@ -115,7 +117,10 @@ internal static class DeadLettersCommand
         }
     }
 
-    /// <summary>Page by page, because the requeues may outlast the history. Items that die again are left.</summary>
+    /// <summary>
+    /// Yields the keys of the current dead letters, skipping newer ones. Each page is read at the latest revision,
+    /// because the first may be compacted during a long requeue.
+    /// </summary>
     private static async IAsyncEnumerable<Bytes> AllAsync(
         KvorumClient cluster, QueueKeys keys, [EnumeratorCancellation] CancellationToken cancel)
     {

@@ -4,7 +4,9 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>'kvorum elect NAME VALUE' stands for election, 'kvorum elect NAME --listen' tells who leads.</summary>
+/// <summary>
+/// 'kvorum elect NAME VALUE' campaigns in an election, and 'kvorum elect NAME --listen' prints its leaders.
+/// </summary>
 internal static class ElectCommand
 {
     public static Command Create()

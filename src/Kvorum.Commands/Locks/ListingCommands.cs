@@ -10,7 +10,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>'kvorum locks' and 'kvorum queues'. The node does the work, as it does for the dashboard.</summary>
+/// <summary>'kvorum locks' and 'kvorum queues'. The node builds the listings, as it does for the dashboard.</summary>
 internal static class ListingCommands
 {
     public static Command Locks() =>
@@ -93,7 +93,7 @@ internal static class ListingCommands
             parsed.Format(), cancel));
     }
 
-    /// <summary>Also prints the response, if JSON is wanted.</summary>
+    /// <summary>Fetches a listing, and prints it if the output format is JSON.</summary>
     private static async Task<Listing<T>> ReadAsync<T>(
         KvorumClient cluster, string what, ListingQuery query, string format, CancellationToken cancel)
     {
@@ -152,7 +152,7 @@ internal static class ListingCommands
             ? $"; asked {Age(contender.Asked.Time, now)} ago"
             : "");
 
-    /// <summary>Ages are by the node's clock, which also noted the time.</summary>
+    /// <summary>Formats a time and its age. The age uses the node's clock, which also recorded the time.</summary>
     private static string When(RevisionTime at, DateTimeOffset now, string format) =>
         (at.Exact ? "" : "before ") + Clock(at.Time, format)
         + (format == OutputFormat.Table ? $" ({(at.Exact ? "" : "over ")}{Age(at.Time, now)})" : "");
@@ -166,7 +166,10 @@ internal static class ListingCommands
         : "yyyy-MM-dd HH:mm:ss",
         CultureInfo.InvariantCulture);
 
-    /// <summary>The client's own time matters only if the node does not know it, as after a restart.</summary>
+    /// <summary>
+    /// Formats a contender's self-reported identity. Its own timestamp is shown only if the node has none, as after a
+    /// restart.
+    /// </summary>
     private static string? Claim(Contender contender, string format) => contender.Claim is not { } claim ? null : Shown(
         $"{claim.Account}@{claim.Host} {claim.Process} pid {claim.Pid}"
         + (claim.Time is { } time && !contender.Asked.Exact ? $" asked {Clock(time, format)}" : ""));

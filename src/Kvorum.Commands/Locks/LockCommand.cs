@@ -4,10 +4,10 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>'kvorum lock NAME [-- COMMAND …]': one program at a time.</summary>
+/// <summary>'kvorum lock NAME [-- COMMAND …]': holds a distributed lock until Ctrl-C or while a command runs.</summary>
 internal static class LockCommand
 {
-    /// <summary>A day: who wants to wait longer leaves the option out.</summary>
+    /// <summary>The maximum for --wait, one day. Without the option there is no limit.</summary>
     private const long WaitMillisecondsMax = 86_400_000;
 
     public static Command Create()

@@ -7,7 +7,7 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>What locks and elections have in common on the command line.</summary>
+/// <summary>Options and output shared by 'lock' and 'elect'.</summary>
 internal sealed class LockOptions
 {
     private const int TtlMinMilliseconds = 1_000;
@@ -33,7 +33,7 @@ internal sealed class LockOptions
     public TimeSpan Ttl(ParseResult parsed) =>
         OptionText.Duration("--ttl", parsed.GetRequiredValue(_ttl), TtlMinMilliseconds, TtlMaxMilliseconds);
 
-    /// <summary>One line about who holds or leads.</summary>
+    /// <summary>Formats the line that announces a lock's holder or an election's leader.</summary>
     /// <param name="value">What a leader proclaimed; null for a lock.</param>
     public static string Line(string format, Bytes key, long token, string? value) => format switch
     {
@@ -49,11 +49,13 @@ internal sealed class LockOptions
     public static void ReportWaiting(KeyValue ahead) =>
         Console.Error.WriteLine($"Waiting for {ByteText.Shown(ahead.Key)} to be released; press Ctrl-C to stop.");
 
-    /// <summary>Others have written it: it must stay on its line, and say nothing to the terminal.</summary>
+    /// <summary>
+    /// Escapes a value that another client wrote, so that it cannot add lines or terminal control sequences.
+    /// </summary>
     private static string Shown(string? value) => value is null ? "" : ByteText.Shown(value);
 
-    /// <summary>Holds on until somebody asks for the end.</summary>
-    /// <exception cref="CommandFailedException">It was lost before.</exception>
+    /// <summary>Waits, holding the lock, until the command is interrupted.</summary>
+    /// <exception cref="CommandFailedException">The lock was lost first.</exception>
     public static async Task<int> HoldAsync(HeldLock held, CancellationToken asked)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(asked, held.Lost);

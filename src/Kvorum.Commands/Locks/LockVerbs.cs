@@ -3,7 +3,7 @@ using System.CommandLine.Parsing;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>Tells 'kvorum lock list', which looks like a subcommand, from the use of a lock with that name.</summary>
+/// <summary>Distinguishes 'kvorum lock list', meant as a subcommand, from taking a lock named "list".</summary>
 internal static class LockVerbs
 {
     private static readonly string[] Questions =
@@ -11,7 +11,9 @@ internal static class LockVerbs
 
     public static bool IsList(string name) => name is "list" or "ls";
 
-    /// <summary>Whether to list the locks instead of taking one. A name that may be a question gets a hint.</summary>
+    /// <summary>
+    /// Whether to list the locks instead of taking one. Prints a hint if the name looks like a subcommand.
+    /// </summary>
     public static bool Lists(ParseResult parsed, string name, string[] command, TextWriter hints)
     {
         var isDeliberate = command.Length > 0 || parsed.Tokens.Any(token => token.Type is TokenType.DoubleDash

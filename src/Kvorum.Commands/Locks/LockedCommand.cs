@@ -12,22 +12,22 @@ internal static partial class LockedCommand
     private const int SigTerm = 15;
     private const int SigKill = 9;
 
-    /// <summary>Between two looks at whether everything the command has started is gone.</summary>
+    /// <summary>The interval for checking whether all of the command's processes have exited.</summary>
     private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>What a command has to end after its lock was lost, before it is killed.</summary>
+    /// <summary>The time between SIGTERM and SIGKILL when the command is stopped.</summary>
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(10);
 
     /// <returns>The command's exit code.</returns>
     /// <exception cref="CommandFailedException">
-    /// It could not be started; or the lock was lost, and the command has ended for that.
+    /// The command could not be started, or was stopped because the lock was lost.
     /// </exception>
     public static async Task<int> RunAsync(IReadOnlyList<string> command, HeldLock held)
     {
         using var process = Start(command, held);
         Task stopping = Task.CompletedTask;
 
-        // Ctrl-C reaches the command from the terminal by itself; what it does then is its affair.
+        // Ignore Ctrl-C here: the terminal delivers it to the command, which decides how to react.
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal =>
         {
@@ -38,7 +38,7 @@ internal static partial class LockedCommand
         try
         {
             await ended.WaitAsync(held.Lost).ConfigureAwait(false);
-            await stopping.ConfigureAwait(false); // The lock is given back when nobody works under it any more.
+            await stopping.ConfigureAwait(false); // Keep the lock until all signalled processes have exited.
             return process.ExitCode;
         }
         catch (OperationCanceledException)
@@ -65,7 +65,9 @@ internal static partial class LockedCommand
         }
     }
 
-    /// <summary>Asks the command and all it has started to end, and kills who has not after a while.</summary>
+    /// <summary>
+    /// Sends SIGTERM to the command and its descendants, and SIGKILL to those left after the grace period.
+    /// </summary>
     private static async Task StopAsync(Process process)
     {
         if (OperatingSystem.IsWindows())
@@ -92,7 +94,7 @@ internal static partial class LockedCommand
     {
         foreach (var process in family.Where(ProcessFamily.IsRunning))
         {
-            _ = SendSignal(process.Id, signal); // It may end at this moment; then there is nothing to stop.
+            _ = SendSignal(process.Id, signal); // Errors are ignored: the process may have just exited.
         }
     }
 

@@ -3,16 +3,14 @@ using System.Globalization;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>
-/// A process and all it has started, and they in turn: a shell dies of a signal at once, and what it ran lives on.
-/// </summary>
+/// <summary>Finds a process and its descendants. Signalling only a shell would leave its children running.</summary>
 internal static class ProcessFamily
 {
-    /// <summary>Fields of /proc/PID/stat behind the name in parentheses.</summary>
+    /// <summary>A field index in /proc/PID/stat, counted after the parenthesized command name.</summary>
     private const int ParentField = 1;
     private const int StartTimeField = 19;
 
-    /// <summary>Who runs now, the process itself first. Empty when it has ended.</summary>
+    /// <summary>Lists a process followed by its running descendants; empty if it has exited.</summary>
     public static IReadOnlyList<ProcessId> Of(int pid)
     {
         var all = All().ToList();
@@ -25,7 +23,7 @@ internal static class ProcessFamily
         return family;
     }
 
-    /// <summary>It still runs, and is not another one that got its id.</summary>
+    /// <summary>Whether the process is still running. A new process that reuses its id does not count.</summary>
     public static bool IsRunning(ProcessId process) => OperatingSystem.IsLinux()
         ? Read(process.Id) is { } found && found.Process == process
         : All().Any(one => one.Process == process);
@@ -37,7 +35,7 @@ internal static class ProcessFamily
             .OfType<(ProcessId, int)>()
         : AskPs();
 
-    /// <summary>macOS has no /proc.</summary>
+    /// <summary>Lists the processes with ps, because macOS has no /proc.</summary>
     private static IEnumerable<(ProcessId Process, int Parent)> AskPs()
     {
         var start = new ProcessStartInfo("/bin/ps", "-A -o pid= -o ppid= -o state= -o lstart=")
@@ -64,15 +62,15 @@ internal static class ProcessFamily
             var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
             var parent = int.Parse(fields[ParentField], CultureInfo.InvariantCulture);
             return fields[0] is "Z" or "X"
-                ? null // Ended; only its parent has not looked yet.
+                ? null // The process has exited, but has not been reaped yet.
                 : (new ProcessId(id, fields[StartTimeField]), parent);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return null; // It has just ended.
+            return null; // The process has just exited.
         }
     }
 }
 
-/// <param name="StartedAt">As the kernel tells it: with the id it is one process and no other.</param>
+/// <param name="StartedAt">The start time from the kernel, which distinguishes processes that reuse an id.</param>
 internal readonly record struct ProcessId(int Id, string StartedAt);

@@ -7,10 +7,13 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>Changes of members in words and as JSON.</summary>
+/// <summary>Formats membership changes as text and JSON.</summary>
 internal static class ChangeText
 {
-    /// <summary>"voters n1, n2, n3 (quorum 2, 1 may fail)"; null for a response without a plan.</summary>
+    /// <summary>
+    /// Describes a change's result, such as "voters n1, n2, n3 (quorum 2, 1 may fail)"; null if the response has no
+    /// plan.
+    /// </summary>
     public static string? Plan(byte[] answer) =>
         PlanIn(answer) is { } plan ? Voters(plan.VotersAfter, plan.QuorumAfter, plan.FailuresToleratedAfter) : null;
 
@@ -19,10 +22,12 @@ internal static class ChangeText
 
     public static string Voters(MembersReport report) => Voters(report.Voters, report.Quorum, report.FailuresTolerated);
 
-    /// <summary>"3,112".</summary>
+    /// <summary>Formats a number with thousands separators.</summary>
     public static string Number(ulong number) => number.ToString("N0", CultureInfo.InvariantCulture);
 
-    /// <summary>A node's response; that to a change gets the membership as it is after waiting.</summary>
+    /// <summary>
+    /// Formats a node's response, with its membership replaced by <paramref name="membersAfter"/> if that is given.
+    /// </summary>
     public static string Json(byte[] answer, byte[]? membersAfter = null)
     {
         var document = NodeResponse.Read<JsonObject>(answer);
@@ -38,10 +43,10 @@ internal static class ChangeText
     }
 
     /// <summary>
-    /// A node's answer with names as all commands have them: <c>client_urls</c>, not <c>clientUrls</c>.
+    /// Formats a response with the snake_case names that all commands use, such as <c>client_urls</c>.
     /// </summary>
     private static string Pretty(JsonNode document) =>
-        OutputFormat.Document(Renamed(document)!); // Null only for null.
+        OutputFormat.Document(Renamed(document)!); // Renamed returns null only for a null argument.
 
     private static ChangePlan? PlanIn(byte[] answer)
     {

@@ -8,7 +8,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>'kvorum leader': who leads, and another one shall.</summary>
+/// <summary>'kvorum leader': shows the leader or transfers leadership.</summary>
 internal static class LeaderCommand
 {
     private const string Path = "/v1/leader";
@@ -86,7 +86,8 @@ internal static class LeaderCommand
     }
 
     /// <summary>
-    /// No answer came in time: what is so now, in the words of a hand-over rather than of a write; null when it moved.
+    /// Checks a transfer whose outcome is unknown. Returns null if leadership has moved, or else an error that
+    /// describes the current state.
     /// </summary>
     private static async Task<CommandFailedException?> NotMovedAsync(
         MemberCalls calls, string? former, string? to, CancellationToken cancel)

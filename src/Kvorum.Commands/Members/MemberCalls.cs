@@ -6,7 +6,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>Questions about members, and wishes to change them.</summary>
+/// <summary>Sends the requests that list and change the members.</summary>
 internal sealed class MemberCalls(KvorumClient cluster)
 {
     private const string ListPath = "/v1/members";
@@ -16,7 +16,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
     public static string PathOf(string name, string action = "") =>
         $"{ListPath}/{Uri.EscapeDataString(name)}{(action.Length > 0 ? $"/{action}" : "")}";
 
-    /// <summary>The membership, confirmed by a quorum; body and all.</summary>
+    /// <summary>Fetches the membership, confirmed by a quorum, along with the raw response body.</summary>
     public async Task<(MembersReport Report, byte[] Body)> ListAsync(CancellationToken cancel)
     {
         var answer = await cluster.SendAsync(RestRequest.Get(ListPath), cancel)
@@ -25,7 +25,9 @@ internal sealed class MemberCalls(KvorumClient cluster)
         return await FromLeaderAsync(answer, cancel).ConfigureAwait(false);
     }
 
-    /// <summary>What the first endpoint that answers knows, without a quorum; null when none answers.</summary>
+    /// <summary>
+    /// Fetches the membership without a quorum, from the first endpoint that responds; null if none does.
+    /// </summary>
     public async Task<(MembersReport Report, byte[] Body)?> ListLocallyAsync(CancellationToken cancel)
     {
         foreach (var endpoint in cluster.Options.Endpoints)
@@ -39,8 +41,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
         return null;
     }
 
-    /// <summary>Sends a change; the answer's body.</summary>
-    /// <exception cref="CommandFailedException">It was refused, or its fate is not known.</exception>
+    /// <summary>Sends a membership change and returns the response body.</summary>
+    /// <exception cref="CommandFailedException">The node responded with an error.</exception>
     public async Task<byte[]> ChangeAsync(
         HttpMethod method, string path, bool isDryRun, JsonNode? body, CancellationToken cancel)
     {
@@ -48,7 +50,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
         var answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
         if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete && !isDryRun)
         {
-            // The first try removed it, and its answer was lost.
+            // The first attempt removed the member, but its response was lost.
             var (report, _) = await ListAsync(cancel).ConfigureAwait(false);
             var result = ServerJson.ToObject(new ChangeResult(), report);
             result["votersAfter"] = report.Voters.ToJson();
@@ -68,7 +70,10 @@ internal sealed class MemberCalls(KvorumClient cluster)
 
     public static string UrlText(Uri url) => $"{url.Scheme}://{url.Host}:{url.Port}";
 
-    /// <summary>Ends the command unless it was done; a refusal tells the quorum it would have led to.</summary>
+    /// <summary>
+    /// Throws if the request failed. For a refused membership change, the message includes the quorum that would have
+    /// resulted.
+    /// </summary>
     public static void Demand(RestResponse answer)
     {
         if (!answer.IsSuccess)
@@ -80,7 +85,10 @@ internal sealed class MemberCalls(KvorumClient cluster)
     private static string PlanOf(byte[] body) =>
         ChangeText.Plan(body) is { } plan ? $"{Environment.NewLine}The result would have been: {plan}" : "";
 
-    /// <summary>Only the leader knows how far the others are; when it is silent, the first answer will do.</summary>
+    /// <summary>
+    /// Fetches the membership again from the leader, which alone knows the members' lag. Falls back to the given
+    /// response.
+    /// </summary>
     private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(
         RestResponse answer, CancellationToken cancel)
     {
@@ -96,7 +104,7 @@ internal sealed class MemberCalls(KvorumClient cluster)
 
         return (report, answer.Body);
 
-        // From here, an advertised URL may lead to another cluster or another program.
+        // Verify who responds: from this machine, an advertised URL may lead to another cluster or program.
         async Task<(MembersReport, byte[])?> AskAsync(Uri url, CancellationToken stop)
         {
             try

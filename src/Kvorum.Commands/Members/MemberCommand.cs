@@ -7,7 +7,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>'kvorum member': who belongs to the cluster, and changes of that while it runs.</summary>
+/// <summary>'kvorum member': lists and changes the members of a running cluster.</summary>
 internal static class MemberCommand
 {
     private const int ConnectedColumn = 4;
@@ -158,7 +158,7 @@ internal static class MemberCommand
         });
     }
 
-    /// <summary>Through etcd's API, which members of every release have.</summary>
+    /// <summary>Creates 'member update'. It uses etcd's API, which every release supports.</summary>
     private static Command Update()
     {
         var name = new Argument<string>("NAME") { Description = "The member; it may be down." };
@@ -184,7 +184,9 @@ internal static class MemberCommand
         });
     }
 
-    /// <summary>A repeated command finds a voter, and waits only if its promotion may still be in progress.</summary>
+    /// <summary>
+    /// Returns the wait for a promotion; null if the node was already a voter and no change can be in progress.
+    /// </summary>
     private static Func<Task<byte[]>>? VoterWait(MemberWait wait, byte[] answer, string node, CancellationToken cancel)
     {
         var report = MembersAnswer.Parse(answer);
@@ -197,7 +199,7 @@ internal static class MemberCommand
     private static string MemberName(ParseResult parsed, Argument<string> argument) =>
         OptionText.Read(argument.Name, parsed.GetRequiredValue(argument), SettingText.Name);
 
-    /// <summary>"joining for n3 (lost its data)".</summary>
+    /// <summary>Formats a member's kind, such as "joining for n3 (lost its data)".</summary>
     private static string KindOf(MemberReport member) =>
         $"{member.Kind}{(member.Replaces is { } old ? $" for {old}" : "")}{(member.MayVote ? "" : " (lost its data)")}";
 

@@ -4,7 +4,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>What the commands about members share: endpoints, dry run, waiting, output.</summary>
+/// <summary>The options and output shared by the commands that change the membership.</summary>
 internal sealed class MemberOptions
 {
     private readonly Option<bool> _dryRun = new("--dry-run")
@@ -44,8 +44,10 @@ internal sealed class MemberOptions
     private TimeSpan WaitLimit(ParseResult parsed) =>
         OptionText.Duration("--wait-timeout", parsed.GetValue(_waitTimeout) ?? "60s", 1, 86_400_000);
 
-    /// <summary>Waits when asked to, and prints what came of it.</summary>
-    /// <param name="wait">The membership afterwards; null when there is nothing to wait for.</param>
+    /// <summary>Waits for the change unless --wait is false, and prints the result.</summary>
+    /// <param name="wait">
+    /// Waits for completion and returns the new membership; null if there is nothing to wait for.
+    /// </param>
     public async Task<int> FinishAsync(
         ParseResult parsed, byte[] answer, string accepted, Func<Task<byte[]>>? wait, string done)
     {

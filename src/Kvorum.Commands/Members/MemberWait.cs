@@ -5,12 +5,12 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>Follows a change of members until it is done, and says on stderr how far it is.</summary>
+/// <summary>Polls a membership change until it completes, and reports progress on stderr.</summary>
 internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
 {
     private const string InProgress = "the membership change is still in progress";
 
-    /// <summary>Why a leader of the releases up to 0.4 cannot begin a change yet.</summary>
+    /// <summary>The errors with which a leader of release 0.4 or older refuses a change while it is busy.</summary>
     private static readonly string[] BusyRefusals =
     [
         "another change of the membership is under way.", "the leader is new and has committed nothing yet.",
@@ -26,7 +26,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     private string _said = "";
     private ulong? _promotionIndex;
 
-    /// <summary>Until the node votes, and (with <paramref name="inPlaceOf"/>) the other one is gone.</summary>
+    /// <summary>Waits until the node is a voter and <paramref name="inPlaceOf"/>, if given, has been removed.</summary>
     public Task<byte[]> ForVoterAsync(string name, string? inPlaceOf, CancellationToken cancel) => ForAsync(
         async report =>
             report.Find(name) is { Kind: "voter" } voter && (inPlaceOf is null || report.Find(inPlaceOf) is null)
@@ -36,7 +36,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             + " once it catches up; see 'kvorum member list' for progress",
         cancel);
 
-    /// <summary>Until the node is no member any more.</summary>
+    /// <summary>Waits until the node has been removed.</summary>
     public Task<byte[]> ForRemovalAsync(string name, CancellationToken cancel) => ForAsync(
         report => Task.FromResult(report.Find(name) switch
         {
@@ -59,8 +59,8 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     };
 
     /// <summary>
-    /// A node is listed as a voter from the start of its promotion. The cluster can rely on it only once that is
-    /// committed and the node has stored it, which the other voters do not wait for.
+    /// Describes the unfinished step of a promotion, or returns null. A node is listed as a voter from the start, but
+    /// is reliable only once the promotion is committed and in its own log, which the commit does not wait for.
     /// </summary>
     private async Task<string?> PendingStepAsync(MembersReport report, MemberReport voter, CancellationToken cancel)
     {
@@ -75,7 +75,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             : null;
     }
 
-    /// <summary>Releases up to 0.4 show a change in progress only by refusing the next, also in a dry run.</summary>
+    /// <summary>
+    /// Detects a change in progress on releases up to 0.4, which reveal it only by refusing another, even in a dry run.
+    /// </summary>
     private async Task<bool> IsLeaderBusyAsync(string member, CancellationToken cancel)
     {
         try
@@ -93,7 +95,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
         }
     }
 
-    /// <param name="pendingOf">What is still missing; null when the change is done.</param>
+    /// <param name="pendingOf">Describes the pending step, or returns null when the change is complete.</param>
     private async Task<byte[]> ForAsync(
         Func<MembersReport, Task<string?>> pendingOf, string otherwise, CancellationToken cancel)
     {
@@ -112,7 +114,7 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
             }
             catch (KvorumUnavailableException)
             {
-                state = "no endpoint is available"; // Such as while a leader is elected.
+                state = "no endpoint is available"; // For example, during an election.
             }
 
             Say(state);

@@ -2,10 +2,10 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>Reads the membership from a node's answer to a command.</summary>
+/// <summary>Parses the membership in a node's response.</summary>
 internal static class MembersAnswer
 {
-    /// <exception cref="CommandFailedException">The answer is none of a Kvorum node.</exception>
+    /// <exception cref="CommandFailedException">The response does not come from a Kvorum node.</exception>
     public static MembersReport Parse(byte[] body)
     {
         try

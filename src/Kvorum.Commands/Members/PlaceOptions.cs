@@ -4,7 +4,7 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>Where a new node is reached.</summary>
+/// <summary>The options for a new member's peer and client URLs.</summary>
 internal sealed class PlaceOptions
 {
     private readonly Option<string> _peerUrl = new("--peer-url")

@@ -9,7 +9,7 @@ namespace Kvorum.Commands.Members;
 /// <summary>'kvorum member prune': removes those of the named nodes that are members, one at a time.</summary>
 internal static class PruneCommand
 {
-    /// <summary>For each member.</summary>
+    /// <summary>The time limit for each member's removal.</summary>
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
 
     public static Command Create()
@@ -59,8 +59,8 @@ internal static class PruneCommand
     }
 
     /// <summary>
-    /// Failed members go first. Each later removal then lowers the margin, so if the remaining voters have a quorum,
-    /// every step has one.
+    /// Orders the removals, with failed members first. Each later removal only lowers the margin, so if the remaining
+    /// voters have a quorum, every intermediate membership has one.
     /// </summary>
     private static string[] Plan(MembersReport report, string[] unwanted)
     {

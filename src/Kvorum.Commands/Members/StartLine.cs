@@ -3,7 +3,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>The command that starts a node which was added to the membership first, as in etcd.</summary>
+/// <summary>Prints the 'kvorum serve' command that starts a newly added member.</summary>
 internal static class StartLine
 {
     public static void Print(MembersReport report, string name, Uri peerUrl)

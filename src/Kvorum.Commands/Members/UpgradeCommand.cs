@@ -29,7 +29,10 @@ internal static class UpgradeCommand
             return ExitCode.Done;
         });
 
-    /// <summary>A node of version 1 lacks the route, but knows the members that may have it.</summary>
+    /// <summary>
+    /// Sends an upgrade request. A node of cluster version 1 lacks the route, so a 404 is retried on an upgraded
+    /// member.
+    /// </summary>
     private static async Task<RestResponse> SendAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)
     {
