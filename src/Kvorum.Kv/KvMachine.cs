@@ -223,7 +223,8 @@ public sealed class KvMachine
         _kv.Budget = ResultBytesMax is { } max
             ? new ResponseBudget(long.MaxValue, Math.Max(max, ResultBytesMin))
             : ResponseBudget.Fixed;
-        IsLastResultWithheld = _kv.Trims.IsAnticipated = false;
+        _kv.Trims.IsAnticipated = false;
+        IsLastResultWithheld = false;
         CommandResult result = default;
         switch (entry.Kind)
         {
@@ -393,10 +394,14 @@ public sealed class KvMachine
         var opensForRefused = ClusterVersion < Kv.ClusterVersion.Quotas;
         if (refusal is not CommandStatus.Ok)
         {
-            if (envelope.Session is { } refused && _kv.FindAnswer(refused, 0, index, out _) is SessionAnswer.Run
-                && opensForRefused)
+            if (envelope.Session is { } refused)
             {
-                _kv.OpenSession(refused, index);
+                // The lookup also marks an existing session as used, so it runs at every cluster version.
+                var lookup = _kv.FindAnswer(refused, 0, index, out _);
+                if (lookup is SessionAnswer.Run && opensForRefused)
+                {
+                    _kv.OpenSession(refused, index);
+                }
             }
 
             return new CommandResult(refusal, _kv.Revision);

@@ -72,12 +72,17 @@ internal sealed partial class KvTransaction
         : null;
 
     /// <returns>Null unless the transaction exceeds the work limit of cluster version 6.</returns>
-    public CommandResult? RefuseWork(Txn txn) =>
-        ClusterVersion == Kv.ClusterVersion.Quotas
-        && LimitedUser is { } user && Quotas.State.LimitsOf(user).WorkMax is { } max
-        && TxnWorkVersion6.Of(txn, this, Quotas.State, max).Units is var units && units > max
-            ? RefusalOf(new QuotaExcess(QuotaResource.Work, user, units, max))
-            : null;
+    public CommandResult? RefuseWork(Txn txn)
+    {
+        if (ClusterVersion != Kv.ClusterVersion.Quotas || LimitedUser is not { } user
+            || Quotas.State.LimitsOf(user).WorkMax is not { } max)
+        {
+            return null;
+        }
+
+        var units = TxnWorkVersion6.Of(txn, this, Quotas.State, max).Units;
+        return units > max ? RefusalOf(new QuotaExcess(QuotaResource.Work, user, units, max)) : null;
+    }
 
     private void Count(ReadOnlySpan<byte> key, int? before, int after)
     {

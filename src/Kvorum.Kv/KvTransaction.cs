@@ -226,7 +226,8 @@ internal sealed partial class KvTransaction(
     /// <summary>Makes a revision the newest without writing; the next write gets the one after it.</summary>
     public void SkipTo(long revision)
     {
-        (_before, _writes) = (revision, 0);
+        _before = revision;
+        _writes = 0;
         AddToHash(revision, CommandKind.ImportRows);
     }
 

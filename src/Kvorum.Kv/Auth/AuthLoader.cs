@@ -77,7 +77,8 @@ internal sealed class AuthLoader
 
     private static AuthUser ReadUser(string name, ref ByteReader input)
     {
-        var (revision, passwordHash) = (input.U64(), input.OptionalText());
+        var revision = input.U64();
+        var passwordHash = input.OptionalText();
         var roles = new string[input.Count(AuthLimits.RolesPerUserMax, bytesMin: 1)];
         for (var i = 0; i < roles.Length; i++)
         {

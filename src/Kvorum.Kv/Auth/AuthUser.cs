@@ -16,7 +16,10 @@ public sealed class AuthUser
     private AuthUser(
         string name, string? passwordHash, IReadOnlyList<string> roles, ulong credentialRevision, AuthRole[] resolved)
     {
-        (Name, PasswordHash, Roles, CredentialRevision) = (name, passwordHash, roles, credentialRevision);
+        Name = name;
+        PasswordHash = passwordHash;
+        Roles = roles;
+        CredentialRevision = credentialRevision;
         _resolved = resolved;
         IsRoot = roles.Contains(AuthRole.Root);
         Bytes = 320 + (2 * (name.Length + (passwordHash?.Length ?? 0))) + roles.Sum(role => 48L + (2 * role.Length))

@@ -76,7 +76,8 @@ internal sealed class KeySet
     /// </summary>
     public bool Covers(SortedSet<byte[]> keys)
     {
-        var (key, last) = (keys.Min, keys.Max);
+        var key = keys.Min;
+        var last = keys.Max;
         while (key is not null && Find(key) is { } interval)
         {
             key = interval.EndsAfter(last) ? null : keys.GetViewBetween(interval.End, last).Min;
@@ -87,7 +88,9 @@ internal sealed class KeySet
 
     private Interval? Find(ReadOnlySpan<byte> key)
     {
-        var (low, high, head) = (0, _intervals.Length, ulong.MaxValue);
+        var low = 0;
+        var high = _intervals.Length;
+        var head = ulong.MaxValue;
         if (high > 1 && key.StartsWith(_prefix.Span))
         {
             head = HeadOf(key);
@@ -98,7 +101,14 @@ internal sealed class KeySet
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(_intervals[middle].Start) < 0 ? (low, middle) : (middle + 1, high);
+            if (key.SequenceCompareTo(_intervals[middle].Start) < 0)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low > 0 && (head < _endHeads[low - 1] || _intervals[low - 1].EndsAfter(key))

@@ -34,7 +34,8 @@ internal sealed class NameTable<T>(string[] names, T[] items)
 
     private int Search(ReadOnlySpan<char> name)
     {
-        var (low, high) = (0, names.Length);
+        var low = 0;
+        var high = names.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
@@ -44,7 +45,14 @@ internal sealed class NameTable<T>(string[] names, T[] items)
                 return middle;
             }
 
-            (low, high) = order < 0 ? (low, middle) : (middle + 1, high);
+            if (order < 0)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return ~low;

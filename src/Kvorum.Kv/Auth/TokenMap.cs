@@ -5,7 +5,11 @@ internal sealed class TokenMap
 {
     private readonly SortedList<UInt128, AuthToken>?[] _buckets;
 
-    private TokenMap(SortedList<UInt128, AuthToken>?[] buckets, int count) => (_buckets, Count) = (buckets, count);
+    private TokenMap(SortedList<UInt128, AuthToken>?[] buckets, int count)
+    {
+        _buckets = buckets;
+        Count = count;
+    }
 
     public int Count { get; }
 
@@ -26,7 +30,8 @@ internal sealed class TokenMap
     /// <summary>Adds or replaces a token; null removes it.</summary>
     public TokenMap Set(UInt128 digest, AuthToken? token)
     {
-        var (buckets, old) = (_buckets.ToArray(), _buckets[(byte)digest] ?? []);
+        var buckets = _buckets.ToArray();
+        var old = _buckets[(byte)digest] ?? [];
         var bucket = buckets[(byte)digest] = new(old);
         if (token is { } added)
         {

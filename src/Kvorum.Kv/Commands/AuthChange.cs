@@ -69,7 +69,8 @@ public sealed record AuthChange(AuthAction Action) : Command
 
     internal override CommandResult Apply(KvTransaction kv)
     {
-        var (auth, state) = (kv.Auth, kv.Auth.State);
+        var auth = kv.Auth;
+        var state = kv.Auth.State;
         var status = Action switch
         {
             _ when kv.ClusterVersion < ClusterVersion.Authentication => CommandStatus.InvalidAuthChange,

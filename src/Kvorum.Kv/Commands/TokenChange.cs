@@ -46,7 +46,8 @@ public sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 
 
     internal override CommandResult Apply(KvTransaction kv)
     {
-        var (auth, token) = (kv.Auth, kv.Auth.State.FindToken(Digest));
+        var auth = kv.Auth;
+        var token = kv.Auth.State.FindToken(Digest);
         var status = Action switch
         {
             TokenAction.SetMemberSecret => kv.User is not null ? CommandStatus.PermissionDenied

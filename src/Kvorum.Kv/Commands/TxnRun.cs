@@ -73,8 +73,10 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             return refusal;
         }
 
-        (_work, _written) = (writer?.MeasureWork(txn), writer is not null && txn.HasRanges ? new() : null);
-        if (Prepare(txn) is not CommandStatus.Ok and var status)
+        _work = writer?.MeasureWork(txn);
+        _written = writer is not null && txn.HasRanges ? new() : null;
+        var status = Prepare(txn);
+        if (status is not CommandStatus.Ok)
         {
             return writer?.RefusalOf(_work?.Excess) ?? new CommandResult(status, kv.Revision);
         }
@@ -168,7 +170,8 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
         {
             _growth?.AddWrite(put.Key, put.KeepsValue ? null : put.Value.Length);
             _replaced += put.TtlSeconds != 0 && Writer.HasOwnLease(put.Key.Span) ? 1 : 0;
-            return put.TtlSeconds != 0 && !Writer.HasRoomForLeases(++_grants)
+            _grants += put.TtlSeconds != 0 ? 1 : 0;
+            return put.TtlSeconds != 0 && !Writer.HasRoomForLeases(_grants)
                 ? CommandStatus.TooManyLeases
                 : put.Check(Writer);
         }

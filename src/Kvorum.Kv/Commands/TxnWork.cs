@@ -146,7 +146,8 @@ internal struct WorkTally(long unitsMax)
     /// <returns>False once the maximum is exceeded.</returns>
     public bool Add(int rowBytes)
     {
-        (Keys, _bytes) = (Keys + 1, _bytes + rowBytes);
+        Keys++;
+        _bytes += rowBytes;
         return Units <= unitsMax;
     }
 }

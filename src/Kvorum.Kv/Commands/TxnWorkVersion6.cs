@@ -133,7 +133,8 @@ internal struct TxnWorkVersion6
         {
             if (!row.Header.IsTombstone)
             {
-                _bytes += row.Key.Length + (_keys++ < values ? row.ValueLength : 0);
+                _bytes += row.Key.Length + (_keys < values ? row.ValueLength : 0);
+                _keys++;
             }
 
             return Units <= max;

@@ -61,14 +61,16 @@ internal static class LargeArray
         LimitGarbage(length, last);
 
         // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
-        var (limit, used) = (last.TotalAvailableMemoryBytes, GC.GetTotalMemory(forceFullCollection: false) + length);
+        var limit = last.TotalAvailableMemoryBytes;
+        var used = GC.GetTotalMemory(forceFullCollection: false) + length;
         var room = limit - last.TotalCommittedBytes;
         if (room - (used - SurvivorsOf(last)) > limit / 4)
         {
             return;
         }
 
-        var (blocking, background) = (GC.GetGCMemoryInfo(GCKind.FullBlocking), GC.GetGCMemoryInfo(GCKind.Background));
+        var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+        var background = GC.GetGCMemoryInfo(GCKind.Background);
         var survivors = SurvivorsOf(blocking.Index > background.Index ? blocking : background);
         if (used - survivors > Math.Max(room / 2, limit / 32))
         {

@@ -341,13 +341,16 @@ internal sealed class Arena
             return false;
         }
 
-        var (live, used) = (SlackDivisor - 1L, (long)SlackDivisor);
+        var live = SlackDivisor - 1L;
+        var used = (long)SlackDivisor;
         for (var chunk = 1; chunk < _chunkCount; chunk++)
         {
             ref readonly var use = ref _uses[chunk];
             if (use.Kind == ChunkKind.Rows && chunk != _rowChunk && use.Live * used < live * use.Used)
             {
-                (emptiest, live, used) = (chunk, use.Live, use.Used);
+                emptiest = chunk;
+                live = use.Live;
+                used = use.Used;
             }
         }
 

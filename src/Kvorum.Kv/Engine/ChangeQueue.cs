@@ -62,13 +62,21 @@ internal sealed class ChangeQueue(Arena arena)
     /// <summary>The position of the first row at or after a revision.</summary>
     public long Find(Revision revision)
     {
-        var (low, high) = (Start, End);
+        var low = Start;
+        var high = End;
         while (low < high)
         {
             var middle = low + ((high - low) / 2);
-            var isBefore = this[middle] is var row
-                && (row == 0 || new Revision(arena.Head(row).Main, arena.Head(row).Sub).CompareTo(revision) < 0);
-            (low, high) = isBefore ? (middle + 1, high) : (low, middle);
+            var row = this[middle];
+            var isBefore = row == 0 || new Revision(arena.Head(row).Main, arena.Head(row).Sub).CompareTo(revision) < 0;
+            if (isBefore)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low;
@@ -103,10 +111,12 @@ internal sealed class ChangeQueue(Arena arena)
         }
 
         var count = (int)(_end - _start);
-        var (rows, keys) = (new ulong[count], new long[count]);
+        var rows = new ulong[count];
+        var keys = new long[count];
         for (var i = 0; i < count; i++)
         {
-            keys[i] = arena.Head(rows[i] = RemoveFirst()).Main;
+            rows[i] = RemoveFirst();
+            keys[i] = arena.Head(rows[i]).Main;
         }
 
         Array.Sort(keys, rows);
@@ -126,10 +136,12 @@ internal sealed class ChangeQueue(Arena arena)
         }
     }
 
-    private ulong[]? BlockOf(long position) =>
-        _blocks is var blocks && (position / EntriesPerBlock) - blocks.First is >= 0 and var index
-            ? blocks.Items[index]
-            : null;
+    private ulong[]? BlockOf(long position)
+    {
+        var blocks = _blocks;
+        var index = (position / EntriesPerBlock) - blocks.First;
+        return index >= 0 ? blocks.Items[index] : null;
+    }
 
     /// <param name="First">
     /// The block number of the first item. Items outside the queue's current extent are null.

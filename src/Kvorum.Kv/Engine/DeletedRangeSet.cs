@@ -34,14 +34,19 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         Search(key) is >= 0 and var index && Ranges[index].Since <= time ? Ranges[index] : null;
 
     /// <summary>The first range that ends after this key.</summary>
-    public DeletedRange? FindNext(ReadOnlySpan<byte> key) =>
-        Ranges.ElementAtOrDefault(Search(key) is var index && index >= 0 ? index : ~index);
+    public DeletedRange? FindNext(ReadOnlySpan<byte> key)
+    {
+        var index = Search(key);
+        return Ranges.ElementAtOrDefault(index >= 0 ? index : ~index);
+    }
 
     /// <summary>The last range that starts before this key.</summary>
-    public DeletedRange? FindPrevious(ReadOnlySpan<byte> key) => Ranges.ElementAtOrDefault(
-        Search(key) is var index && index < 0 ? ~index - 1
-        : key.SequenceEqual(Ranges[index].Start) ? index - 1
-        : index);
+    public DeletedRange? FindPrevious(ReadOnlySpan<byte> key)
+    {
+        var index = Search(key);
+        var previous = index < 0 ? ~index - 1 : key.SequenceEqual(Ranges[index].Start) ? index - 1 : index;
+        return Ranges.ElementAtOrDefault(previous);
+    }
 
     public bool Covers(DeletedRange run) => run.IsEmpty
         || (Find(run.Start, long.MaxValue) is { } known && run.End.AsSpan().SequenceCompareTo(known.End) <= 0);
@@ -62,8 +67,10 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
     /// <summary>Returns a set in which the given range is added and merged with those that it overlaps.</summary>
     public DeletedRangeSet With(DeletedRange run)
     {
-        var (head, tail) = (Search(run.Start), Search(run.End));
-        var (from, to) = (head >= 0 ? head : ~head, tail >= 0 ? tail + 1 : ~tail);
+        var head = Search(run.Start);
+        var tail = Search(run.End);
+        var from = head >= 0 ? head : ~head;
+        var to = tail >= 0 ? tail + 1 : ~tail;
         var merged = new DeletedRange(
             head >= 0 ? Ranges[head].Start : run.Start,
             tail >= 0 ? Ranges[tail].End : run.End,
@@ -74,11 +81,19 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
     /// <returns>The index of the range with the key, or else the complement of the next range's index.</returns>
     private int Search(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, Ranges.Length);
+        var low = 0;
+        var high = Ranges.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(Ranges[middle].End) < 0 ? (low, middle) : (middle + 1, high);
+            if (key.SequenceCompareTo(Ranges[middle].End) < 0)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low < Ranges.Length && key.SequenceCompareTo(Ranges[low].Start) >= 0 ? low : ~low;
@@ -94,7 +109,11 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
             var sum = 0;
             var kept = ranges.Index()
                 .OrderBy(static entry => entry.Item.Splits).ThenByDescending(static entry => entry.Item.Since)
-                .TakeWhile(entry => (sum += entry.Item.Bytes) <= BytesMax / 2);
+                .TakeWhile(entry =>
+                {
+                    sum += entry.Item.Bytes;
+                    return sum <= BytesMax / 2;
+                });
             ranges = [.. kept.OrderBy(static entry => entry.Index).Select(static entry => entry.Item)];
             bytes = BytesOf(ranges);
         }

@@ -60,7 +60,8 @@ internal sealed class DeletedRanges
             return;
         }
 
-        var (log, offset) = (_log, 0);
+        var log = _log;
+        var offset = 0;
         for (var next = 0; log?.TryRead(ref next, out _, out var revision, out _) is true && revision <= seenRevision;)
         {
             offset = next;
@@ -69,7 +70,8 @@ internal sealed class DeletedRanges
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             var known = _known;
-            var (announced, added) = (known with { IsAdding = true }, known.With(run));
+            var announced = known with { IsAdding = true };
+            var added = known.With(run);
             if (!TryReplace(known, announced))
             {
                 continue;

@@ -21,7 +21,8 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
     public DeletedRange? Extend(ReadOnlySpan<byte> key, long rowRevision)
     {
         _since = Math.Max(_since, rowRevision);
-        if (++Steps % stepsPerSearch != 0)
+        Steps++;
+        if (Steps % stepsPerSearch != 0)
         {
             return null;
         }
@@ -42,6 +43,9 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
             deleted.Add(new DeletedRange(start, end, _since), seenRevision);
         }
 
-        (_first, _last, _since, Steps) = (null, null, 0, 0);
+        _first = null;
+        _last = null;
+        _since = 0;
+        Steps = 0;
     }
 }

@@ -31,7 +31,8 @@ public sealed class KeyCounter(long revision)
         {
             var next = _isLogWanted ? new KeyLog(_lastChange, LogBytes) : null;
             next?.TryAppend(key, revision, isCreated);
-            (_log, _isLogWanted) = (next, false);
+            _log = next;
+            _isLogWanted = false;
         }
 
         Volatile.Write(ref _lastChange, Math.Max(_lastChange, revision));
@@ -60,7 +61,8 @@ public sealed class KeyCounter(long revision)
                 continue;
             }
 
-            var (from, to) = (samples.Keys[first], samples.Keys[last]);
+            var from = samples.Keys[first];
+            var to = samples.Keys[last];
             if (GrowthOf(KeyRange.Between(from, to), samples.Revision, atRevision) is { } growth)
             {
                 Use(samples);
@@ -102,20 +104,29 @@ public sealed class KeyCounter(long revision)
         return sum;
     }
 
-    private void Use(Samples samples) => (_isLogWanted, samples.LastUse) = (true, Interlocked.Increment(ref _uses));
+    private void Use(Samples samples)
+    {
+        _isLogWanted = true;
+        samples.LastUse = Interlocked.Increment(ref _uses);
+    }
 
     /// <summary>Caches the samples. One of two concurrent updates may be lost, which only causes a recount.</summary>
     private void Keep(Samples samples)
     {
         Use(samples);
-        var (others, bytes) = (Array.FindAll(_ranges, other => !other.IsOf(samples.Range)), samples.Bytes);
+        var others = Array.FindAll(_ranges, other => !other.IsOf(samples.Range));
+        var bytes = samples.Bytes;
         if (others.Length >= SampledRangesMax || bytes + others.Sum(other => other.Bytes) > TotalBytesMax)
         {
             // Evict down to three quarters of the limits, to amortize the cost of sorting.
             others =
             [
                 .. others.OrderByDescending(other => other.LastUse).Take(SampledRangesMax / 4 * 3)
-                    .TakeWhile(kept => (bytes += kept.Bytes) <= TotalBytesMax / 4 * 3),
+                    .TakeWhile(kept =>
+                    {
+                        bytes += kept.Bytes;
+                        return bytes <= TotalBytesMax / 4 * 3;
+                    }),
             ];
         }
 
@@ -161,11 +172,19 @@ public sealed class KeyCounter(long revision)
 
         public int CountBefore(ReadOnlySpan<byte> key)
         {
-            var (low, high) = (0, Keys.Count);
+            var low = 0;
+            var high = Keys.Count;
             while (low < high)
             {
                 var middle = (low + high) / 2;
-                (low, high) = key.SequenceCompareTo(Keys[middle]) > 0 ? (middle + 1, high) : (low, middle);
+                if (key.SequenceCompareTo(Keys[middle]) > 0)
+                {
+                    low = middle + 1;
+                }
+                else
+                {
+                    high = middle;
+                }
             }
 
             return low;
@@ -178,7 +197,8 @@ public sealed class KeyCounter(long revision)
             if (Bytes > SampleBytesMax)
             {
                 Bytes -= Keys.Where((_, index) => index % 2 == 1).Sum(gone => gone.Length + SampleOverheadBytes);
-                (Keys, Stride) = ([.. Keys.Where((_, index) => index % 2 == 0)], 2 * Stride);
+                Keys = [.. Keys.Where((_, index) => index % 2 == 0)];
+                Stride = 2 * Stride;
             }
         }
     }
@@ -200,7 +220,9 @@ public sealed class KeyCounter(long revision)
 
         public bool Visit(in Row row)
         {
-            if ((samples.Count++ & (samples.Stride - 1)) == 0)
+            var isSample = (samples.Count & (samples.Stride - 1)) == 0; // The stride is a power of two.
+            samples.Count++;
+            if (isSample)
             {
                 samples.Add(row.Key);
             }

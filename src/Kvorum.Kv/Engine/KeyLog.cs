@@ -34,14 +34,16 @@ internal sealed class KeyLog(long after, int bytesMax)
         if (offset >= _length)
         {
             key = default;
-            (revision, isCreated) = (0, false);
+            revision = 0;
+            isCreated = false;
             return false;
         }
 
         var entry = _bytes.AsSpan(offset);
         var signed = BinaryPrimitives.ReadInt64LittleEndian(entry);
         key = entry.Slice(HeaderBytes, BinaryPrimitives.ReadInt32LittleEndian(entry[sizeof(long)..]));
-        (revision, isCreated) = (Math.Abs(signed), signed > 0);
+        revision = Math.Abs(signed);
+        isCreated = signed > 0;
         offset += HeaderBytes + key.Length;
         return true;
     }

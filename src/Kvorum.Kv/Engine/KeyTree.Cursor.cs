@@ -33,7 +33,7 @@ internal sealed partial class KeyTree
 
         public bool MoveNext()
         {
-            while (++_place >= _count)
+            for (_place++; _place >= _count; _place++)
             {
                 if (_next == 0)
                 {

@@ -78,8 +78,9 @@ internal sealed partial class KeyTree
 
         var child = range.IsUnbounded ? CountOf(header) - 1 : FindChild(node, header, range.End);
         var row = FindBeforeEnd(Volatile.Read(ref node[ChildrenAt + child]), range);
-        while (row == 0 && --child >= 0)
+        while (row == 0 && child > 0)
         {
+            child--;
             row = FindBeforeEnd(Volatile.Read(ref node[ChildrenAt + child]), KeyRange.From(default));
         }
 

@@ -78,7 +78,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Open;
-        var (store, left) = (open.Store, steps);
+        var store = open.Store;
+        var left = steps;
         var versions = ArrayPool<ulong>.Shared.Rent(64);
         try
         {
@@ -86,14 +87,15 @@ internal sealed class MemoryView(Moment moment) : IEngineView
             while (cursor.MoveNext() && !range.EndsBefore(store.Rows.Key(cursor.Row)))
             {
                 var count = Collect(open, cursor.Row, fromRevision, left, ref versions);
-                if ((left -= Math.Max(count, 1)) <= 0)
+                left -= Math.Max(count, 1);
+                if (left <= 0)
                 {
                     return false;
                 }
 
-                while (--count >= 0)
+                for (var i = count - 1; i >= 0; i--)
                 {
-                    if (!visitor.Visit(store.Rows.RowAt(versions[count])))
+                    if (!visitor.Visit(store.Rows.RowAt(versions[i])))
                     {
                         return true;
                     }
@@ -114,16 +116,18 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Open;
-        var (store, completeTo) = (open.Store, open.Revision);
+        var store = open.Store;
+        var completeTo = open.Revision;
         var first = store.Changes.Find(new Revision(Math.Max(fromRevision, open.Compacted), 0));
         var position = first;
         for (var end = store.Changes.End; position < end; position++)
         {
             var row = store.Changes[position];
             var main = store.Rows.Head(row).Main;
-            if (main > open.Revision || (range.Contains(store.Rows.Key(row))
-                ? IsVisible(open, row) && !visitor.Visit(store.Rows.RowAt(row))
-                : --skipsMax < 0))
+            var isInRange = range.Contains(store.Rows.Key(row));
+            skipsMax -= isInRange ? 0 : 1;
+            if (main > open.Revision
+                || (isInRange ? IsVisible(open, row) && !visitor.Visit(store.Rows.RowAt(row)) : skipsMax < 0))
             {
                 completeTo = Math.Min(main - 1, completeTo);
                 break;

@@ -21,7 +21,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     public long Scan<TVisitor>(in KeyRange range, long revision, long? viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var (visited, skipped) = (0L, 0L);
+        var visited = 0L;
+        var skipped = 0L;
         var cursor = new KeyTree.Cursor(tree, range.Start);
         var hasKey = cursor.MoveNext();
         for (; hasKey && !range.EndsBefore(rows.Key(cursor.Row)); visited++)
@@ -39,7 +40,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     public void ScanBackward<TVisitor>(in KeyRange range, long revision, long viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var (run, steps) = (new DeletedRun(deleted, revision, viewRevision, StepsPerSearch), 0L);
+        var run = new DeletedRun(deleted, revision, viewRevision, StepsPerSearch);
+        var steps = 0L;
         var newest = tree.FindBeforeEnd(range);
         for (; newest != 0 && rows.Key(newest).SequenceCompareTo(range.Start) >= 0; steps++)
         {
@@ -51,7 +53,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
             else
             {
                 run.End();
-                if (VersionAt(newest, revision) is var row && IsLive(row) && !visitor.Visit(rows.RowAt(row)))
+                var row = VersionAt(newest, revision);
+                if (IsLive(row) && !visitor.Visit(rows.RowAt(row)))
                 {
                     break;
                 }
@@ -70,10 +73,13 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// </summary>
     private ulong OldVersionAt(ulong newest, long revision)
     {
-        var (row, steps, position) = (newest, 0, 0L);
+        var row = newest;
+        var steps = 0;
+        var position = 0L;
         while (row != 0 && rows.Head(row).Main > revision)
         {
-            position = ++steps == StepsPerSearch ? changes.Find(new Revision(revision + 1, 0)) : position + 1;
+            steps++;
+            position = steps == StepsPerSearch ? changes.Find(new Revision(revision + 1, 0)) : position + 1;
             var isFound = steps >= StepsPerSearch && rows.Key(changes[position]).SequenceEqual(rows.Key(newest));
             row = Volatile.Read(ref rows.Head(isFound ? changes[position] : row).Older);
         }
@@ -89,7 +95,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// <returns>False at the end of the tree.</returns>
     private bool Skip(ref KeyTree.Cursor cursor, scoped in KeyRange scan, long revision, long seen, ref long steps)
     {
-        var (run, hasKey) = (new DeletedRun(deleted, revision, seen, StepsPerSearch), true);
+        var run = new DeletedRun(deleted, revision, seen, StepsPerSearch);
+        var hasKey = true;
         while (hasKey && IsDeletedAt(cursor.Row, revision) && !scan.EndsBefore(rows.Key(cursor.Row)))
         {
             if (run.Extend(rows.Key(cursor.Row), rows.Head(cursor.Row).Main) is { } known)

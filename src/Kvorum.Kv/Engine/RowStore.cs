@@ -137,7 +137,8 @@ internal sealed class RowStore
     /// <summary>The revision to compact to in order to free the given bytes; 0 if there is no history.</summary>
     public long FindCompaction(long bytes)
     {
-        var (revision, end) = (0L, Math.Min(Changes.End, Changes.Start + SearchedRowsMax));
+        var revision = 0L;
+        var end = Math.Min(Changes.End, Changes.Start + SearchedRowsMax);
         for (var position = Changes.Start; position < end && bytes > 0; position++)
         {
             var row = Changes[position];

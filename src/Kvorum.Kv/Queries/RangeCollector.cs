@@ -98,7 +98,8 @@ internal struct RangeCollector : IRowVisitor
         var heldRows = _rows.Count + _measuredRows + 1;
         if (_query.TryReserve?.Invoke(heldRows, _bytes + rowBytes) is false || _measuredRows > 0)
         {
-            (_measuredRows, _bytes) = (heldRows, _bytes + rowBytes);
+            _measuredRows = heldRows;
+            _bytes += rowBytes;
             _rows.Clear();
             _rows.TrimExcess();
             return;

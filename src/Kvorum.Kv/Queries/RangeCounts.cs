@@ -22,7 +22,8 @@ internal sealed class RangeCounts
     /// <param name="kv">The state before the transaction's first write.</param>
     public RangeCounts(IEnumerable<RangeQuery> ranges, KvState kv)
     {
-        var (covered, bounds) = (new KeyRanges(), new SortedSet<byte[]>(ByteArrayOrder.Instance));
+        var covered = new KeyRanges();
+        var bounds = new SortedSet<byte[]>(ByteArrayOrder.Instance);
         foreach (var (key, end) in ranges)
         {
             covered.Add(key, end);
@@ -30,7 +31,8 @@ internal sealed class RangeCounts
             bounds.Add((end.Span is [0] ? key : end).ToArray());
         }
 
-        (_starts, _counts) = ([.. bounds], new long[bounds.Count]);
+        _starts = [.. bounds];
+        _counts = new long[bounds.Count];
         for (var i = 0; i < _starts.Length; i++)
         {
             var part = i + 1 < _starts.Length
@@ -72,11 +74,19 @@ internal sealed class RangeCounts
     /// <returns>-1 for a key before the first part.</returns>
     private int PartOf(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, _starts.Length);
+        var low = 0;
+        var high = _starts.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(_starts[middle]) >= 0 ? (middle + 1, high) : (low, middle);
+            if (key.SequenceCompareTo(_starts[middle]) >= 0)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low - 1;
@@ -86,6 +96,10 @@ internal sealed class RangeCounts
     {
         public long Count;
 
-        public bool Visit(in Row row) => (Count += row.Header.IsTombstone ? 0 : 1) <= ScannedKeysMax;
+        public bool Visit(in Row row)
+        {
+            Count += row.Header.IsTombstone ? 0 : 1;
+            return Count <= ScannedKeysMax;
+        }
     }
 }

@@ -40,7 +40,10 @@ public struct RangeCursor(RangeQuery query, long revision)
             throw new NotSupportedException("The engine cannot scan backward.");
         }
 
-        (visitor, _next, HasMore, IsDone) = (step.Visitor, step.Next, step.HasMore, step.Next is null);
+        visitor = step.Visitor;
+        _next = step.Next;
+        HasMore = step.HasMore;
+        IsDone = step.Next is null;
         _rowsLeft -= step.Rows;
         _visited += step.Visited;
     }

@@ -53,7 +53,8 @@ internal sealed class HolderTable
         {
             var kept = Array.FindAll(_holders, static other => other.Leases > 0 || other.Sessions > 0);
             var gap = ~kept.AsSpan().BinarySearch(new ByName(name));
-            _holders = [.. kept.AsSpan(0, gap), holder = new Holder(name), .. kept.AsSpan(gap)];
+            holder = new Holder(name);
+            _holders = [.. kept.AsSpan(0, gap), holder, .. kept.AsSpan(gap)];
         }
 
         return holder;

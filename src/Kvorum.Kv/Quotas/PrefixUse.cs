@@ -13,8 +13,12 @@ public sealed class PrefixUse
 
     internal PrefixUse(PrefixQuota quota, long bytes, long keys)
     {
-        (Quota, _prefix, _bytes, _keys) = (quota, quota.Prefix, bytes, keys);
-        (_bytesMax, _keysMax) = (quota.BytesMax ?? long.MaxValue, quota.KeysMax ?? long.MaxValue);
+        Quota = quota;
+        _prefix = quota.Prefix;
+        _bytes = bytes;
+        _keys = keys;
+        _bytesMax = quota.BytesMax ?? long.MaxValue;
+        _keysMax = quota.KeysMax ?? long.MaxValue;
     }
 
     public PrefixQuota Quota { get; }

@@ -21,7 +21,8 @@ public abstract record Quota
     /// <summary>The stored form of the limits; see docs/formats.md.</summary>
     public byte[] Encode()
     {
-        var (id, limits) = (Id, Limits);
+        var id = Id;
+        var limits = Limits;
         var bytes = new byte[2 + id.Length + (8 * limits.Length)];
         var output = new ByteWriter(bytes);
         output.U16(id.Length);

@@ -29,7 +29,8 @@ public sealed class QuotaState
     /// <param name="users">Sorted by <see cref="Quota.Id"/>.</param>
     internal QuotaState(PrefixUse[] prefixes, UserQuota[] users)
     {
-        (_prefixes, _users) = (prefixes, users);
+        _prefixes = prefixes;
+        _users = users;
         for (var i = 0; i < prefixes.Length; i++)
         {
             prefixes[i].Parent = i == 0 ? null : Enclosing(prefixes[i - 1], prefixes[i].Quota.Prefix.Span);
@@ -154,14 +155,23 @@ public sealed class QuotaState
             return key.SequenceCompareTo(_common) < 0 ? 0 : _heads.Length;
         }
 
-        var (low, high, head) = (0, _heads.Length, HeadOf(key));
+        var low = 0;
+        var high = _heads.Length;
+        var head = HeadOf(key);
         while (low < high)
         {
             var middle = (low + high) / 2;
             var isBefore = head == _heads[middle]
                 ? key.SequenceCompareTo(_prefixes[middle].Prefix) < 0
                 : head < _heads[middle];
-            (low, high) = isBefore ? (low, middle) : (middle + 1, high);
+            if (isBefore)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low;

@@ -71,7 +71,10 @@ internal sealed class RecordKeeper
     {
         Migration? migration = null;
         _engine.ScanRecords(RecordTable.Migration, (_, content) =>
-            Check((migration = Migration.Decode(content.ToArray())) is not null, "the migration is malformed"));
+        {
+            migration = Migration.Decode(content.ToArray());
+            Check(migration is not null, "the migration is malformed");
+        });
         return migration;
     }
 
@@ -122,7 +125,9 @@ internal sealed class RecordKeeper
     /// <summary>Stages the records that an entry changed, after it was completely applied.</summary>
     public void Stage(EntryId last, ulong hash, int clusterVersion)
     {
-        (Last, _hash, ClusterVersion) = (last, hash, clusterVersion);
+        Last = last;
+        _hash = hash;
+        ClusterVersion = clusterVersion;
         foreach (var client in _changed.Sessions)
         {
             StageSession(client);

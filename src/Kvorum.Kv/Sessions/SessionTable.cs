@@ -45,7 +45,8 @@ internal sealed class SessionTable
         ArgumentOutOfRangeException.ThrowIfLessThan(
             options.RecordedBytesMax,
             (long)options.AnswersPerSessionMax * (AnswerBytes + KvLimits.RecordedDetailBytesMax));
-        (_options, _holders) = (options, holders);
+        _options = options;
+        _holders = holders;
     }
 
     public int Count => _slots.Count;
@@ -190,7 +191,8 @@ internal sealed class SessionTable
         _slots.Clear();
         _sessions = new SlotArray<Session>();
         _answers = new SlotArray<Answer>();
-        (_lastLoaded, _recordedBytes) = (0, 0);
+        _lastLoaded = 0;
+        _recordedBytes = 0;
     }
 
     /// <summary>Loads one session of a snapshot; they come in order of their last use.</summary>
@@ -286,7 +288,8 @@ internal sealed class SessionTable
     private void Link(int slot)
     {
         ref var session = ref _sessions[slot];
-        (session.Older, session.Newer) = (session.Owner.NewestSession, None);
+        session.Older = session.Owner.NewestSession;
+        session.Newer = None;
         if (session.Older == None)
         {
             session.Owner.OldestSession = slot;

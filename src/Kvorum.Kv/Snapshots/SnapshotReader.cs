@@ -157,7 +157,8 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         var key = content[..keyLength];
         var revision = new Revision(main, sub);
         CheckOrder(key, revision);
-        (_previousLease, _isPreviousLive) = (lease, !isTombstone);
+        _previousLease = lease;
+        _isPreviousLive = !isTombstone;
         var row = new Row(key, content[keyLength..], new RowHeader(revision, create, version, lease, isTombstone));
         if (isDelta)
         {
@@ -356,7 +357,8 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     private void Fill(int length)
     {
         _buffer.AsSpan(_start.._end).CopyTo(_buffer);
-        (_start, _end) = (0, _end - _start);
+        _end -= _start;
+        _start = 0;
         while (_end < length)
         {
             if (_end == _buffer.Length) // Grow only as bytes arrive, because the declared length may be wrong.

@@ -16,7 +16,8 @@ public sealed record ImportAuth(AuthState Auth) : MigrationCommand
 
     internal static ImportAuth? Read(ref ByteReader input)
     {
-        var (loader, hasRecords) = (new AuthLoader(), false);
+        var loader = new AuthLoader();
+        var hasRecords = false;
         try
         {
             for (int idLength; (idLength = input.U16()) > 0; hasRecords = true)

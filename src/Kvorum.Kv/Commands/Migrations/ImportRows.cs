@@ -35,7 +35,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
             for (var lowest = Math.Clamp(After, 1, RevisionMax) + 1; input is { Remaining: > 0, IsFailed: false };)
             {
                 var row = ReadRow(ref input);
-                var (revision, header) = (row.Header.Mod.Main, row.Header);
+                var revision = row.Header.Mod.Main;
+                var header = row.Header;
                 if (row.Key.IsEmpty || revision < lowest || revision > RevisionMax || (!header.IsTombstone
                     && (header.Version is < 1 or > RevisionMax || header.CreateRevision < 2
                         || header.CreateRevision > revision)))
@@ -72,7 +73,9 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
     internal static ImportRows? Read(ref ByteReader input)
     {
-        var (after, compact, rows) = (input.I64(), input.I64(), input.Memory(input.Length(int.MaxValue)));
+        var after = input.I64();
+        var compact = input.I64();
+        var rows = input.Memory(input.Length(int.MaxValue));
         return new ImportRows(after, rows) { CompactRevision = compact } is { IsWellFormed: true } read ? read : null;
     }
 
@@ -104,7 +107,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
             return false;
         }
 
-        var (known, revision) = (kv.Revision, 0L);
+        var known = kv.Revision;
+        var revision = 0L;
         var isChecked = migration.Phase is not MigrationPhase.Copying;
         for (var input = new ByteReader(Rows); input.Remaining > 0;)
         {
@@ -133,7 +137,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
     /// <summary>Whether the row skips no revision and directly follows its key's previous version.</summary>
     private static bool ContinuesHistory(KvTransaction kv, in Row row)
     {
-        var (next, exists) = (row.Header, kv.TryGet(row.Key, out var previous));
+        var next = row.Header;
+        var exists = kv.TryGet(row.Key, out var previous);
         var expected = exists ? (previous.Header.CreateRevision, previous.Header.Version + 1) : (next.Mod.Main, 1);
         return next.Mod.Main <= kv.Revision + 1
             && (next.IsTombstone ? exists : (next.CreateRevision, next.Version) == expected);
@@ -141,7 +146,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
     private static Row ReadRow(scoped ref ByteReader input)
     {
-        var (revision, version) = (new Revision(input.I64(), 0), input.I64());
+        var revision = new Revision(input.I64(), 0);
+        var version = input.I64();
         var key = input.Span(input.U16());
         if (version == 0)
         {

@@ -40,7 +40,9 @@ public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision
     internal static Migration? Decode(ReadOnlyMemory<byte> bytes)
     {
         var input = new ByteReader(bytes);
-        var (phase, source, revision) = ((MigrationPhase)input.U8(), input.U64(), input.I64());
+        var phase = (MigrationPhase)input.U8();
+        var source = input.U64();
+        var revision = input.I64();
         return input.IsComplete && Enum.IsDefined(phase) && revision is >= 0 and <= ImportRows.RevisionMax
             ? new Migration(source, phase, revision)
             : null;
