@@ -65,7 +65,8 @@ internal sealed class ChangeIndex(Database database, uint generation)
         using var walk = new RowWalk(moment, KeyRange.From(_next.Key), firstRevision: _next.Revision);
         while (moment.State.Compacted < From && walk.MoveNext())
         {
-            var (revision, isDelete) = (walk.Header.Mod, walk.Header.IsTombstone);
+            var revision = walk.Header.Mod;
+            var isDelete = walk.Header.IsTombstone;
             if (walk.Steps > IndexedRowsMax || batch.Length > IndexedBytesMax)
             {
                 _next = (walk.Key.ToArray(), revision);
@@ -82,7 +83,8 @@ internal sealed class ChangeIndex(Database database, uint generation)
 
         batch.Put(CompleteKey, []);
         batch.Put(Keys.Change(generation, EndOf(From - 1)), []);
-        (From, _first) = (0, default);
+        From = 0;
+        _first = default;
     }
 
     /// <summary>Deletes some of the blocks that end before the compacted revision.</summary>
@@ -94,7 +96,8 @@ internal sealed class ChangeIndex(Database database, uint generation)
             return false;
         }
 
-        var (start, end) = (Keys.Change(generation, _first), Keys.Change(generation, new Revision(compacted, 0)));
+        var start = Keys.Change(generation, _first);
+        var end = Keys.Change(generation, new Revision(compacted, 0));
         using var blocks = database.Iterate(start, end);
         var isAtKey = blocks.Seek(start);
         for (var count = 0; isAtKey && count < DroppedBlocksMax; count++, isAtKey = blocks.MoveNext())

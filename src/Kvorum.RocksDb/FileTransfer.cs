@@ -114,7 +114,9 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
     /// <exception cref="EngineCorruptException">A block is damaged, or keys are missing.</exception>
     private static void Verify(Moment received)
     {
-        var (start, keys, expected) = (Keys.Generation(0), 0L, received.State.KeyCount);
+        var start = Keys.Generation(0);
+        var keys = 0L;
+        var expected = received.State.KeyCount;
         var newest = Keys.Plain(received.State.Generation, Table.Newest, []);
         using var cursor = received.Iterate(start, Keys.Generation(uint.MaxValue), isWalk: true);
         for (var isAtKey = cursor.Seek(start); isAtKey; isAtKey = cursor.MoveNext())
@@ -127,7 +129,8 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
 
     private void TakeOver(Database received)
     {
-        var (sender, own) = (received.Get(received.NewestReads, Keys.Identity), identity.Encode());
+        var sender = received.Get(received.NewestReads, Keys.Identity);
+        var own = identity.Encode();
         FileArchive.Check(sender.AsSpan().StartsWith(own.AsSpan(0, sizeof(ulong))), "they are another cluster's");
         using var batch = new Batch();
         batch.Put(Keys.Identity, own);

@@ -68,10 +68,11 @@ internal sealed class Moment
     /// The cached runs of deletion markers that are valid for this snapshot: the current set, or the set as of its
     /// creation if a later snapshot has added any.
     /// </summary>
-    public DeletedRangeSet KnownMarkers(Table table) =>
-        Caches.MarkersOf(table).Known is var known && known.Latest <= Number ? known
-        : table is Table.Newest ? _markers.Newest
-        : _markers.History;
+    public DeletedRangeSet KnownMarkers(Table table)
+    {
+        var known = Caches.MarkersOf(table).Known;
+        return known.Latest <= Number ? known : table is Table.Newest ? _markers.Newest : _markers.History;
+    }
 
     /// <summary>
     /// Adds a reference. Returns false if this state was released, because a newer one exists or the engine is closed.

@@ -13,7 +13,9 @@ internal readonly struct PastReader(Moment moment, long revision)
 
         // A tombstone stores -1 as its superseding revision, so it always fails this test.
         var exists = history.SeekLast() && BinaryPrimitives.ReadInt64LittleEndian(history.Value) > revision;
-        row = exists ? moment.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[8..])) : default;
+        row = exists
+            ? moment.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[Rows.HistoryPrefixBytes..]))
+            : default;
         return exists;
     }
 

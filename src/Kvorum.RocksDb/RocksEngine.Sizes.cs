@@ -44,7 +44,14 @@ public sealed partial class RocksEngine
     /// <summary>The size of the files when the compression ratio was last measured.</summary>
     private long _fileBytes;
 
-    public long DataBytes => BytesUsed is var used && _isCounted ? Compressed(_sizes.Total) : used;
+    public long DataBytes
+    {
+        get
+        {
+            var used = BytesUsed; // Also refreshes the compression ratio.
+            return _isCounted ? Compressed(_sizes.Total) : used;
+        }
+    }
 
     public long HistoryBytes => _isCounted ? Compressed(Math.Max(0, _sizes.History)) : 0;
 
@@ -66,7 +73,8 @@ public sealed partial class RocksEngine
         {
             entries += ((Obsolete)cursor.Key[^1] & Obsolete.Sized) != 0 ? 1 : EntriesPerRead;
             bytes -= WorkEntry.Bytes(_database, cursor, _database.NewestReads);
-            (revision, isAtKey) = (Keys.RevisionOf(cursor.Key).Main, cursor.MoveNext());
+            revision = Keys.RevisionOf(cursor.Key).Main;
+            isAtKey = cursor.MoveNext();
         }
 
         return Math.Min(revision, Revision);
@@ -170,11 +178,13 @@ public sealed partial class RocksEngine
     private bool IsReclaimDue(bool isDropping)
     {
         // Compact for deletion markers only if the disk can hold a second copy, because a backup may pin all old files.
-        if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed)
-            && RoomBytes + BytesUsed is var needed
-            && Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
+        if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
         {
-            return true;
+            var needed = RoomBytes + BytesUsed;
+            if (Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
+            {
+                return true;
+            }
         }
 
         if (_droppedBytes == 0 || (!_isCounted && (isDropping || _reclaimAboveBytes == long.MaxValue)))
@@ -182,7 +192,8 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        var (free, used) = (Volatile.Read(ref _freeBytes), BytesUsed);
+        var free = Volatile.Read(ref _freeBytes);
+        var used = BytesUsed;
         var weighted = DataBytes < used / 2 ? used * 2 : free < RoomBytes ? used : used / 3 * 2;
         var isDue = ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && used > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy

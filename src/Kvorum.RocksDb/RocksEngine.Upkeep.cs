@@ -80,7 +80,8 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        var (dropped, end) = (0, WorkAt(_newest.State.Compacted + 1));
+        var dropped = 0;
+        var end = WorkAt(_newest.State.Compacted + 1);
         using var cursor = _database.Iterate(_workStart, end);
         var isAtKey = cursor.Seek(_workStart);
         for (; isAtKey && dropped < DroppedRowsMax; isAtKey = cursor.MoveNext())
@@ -88,7 +89,8 @@ public sealed partial class RocksEngine
             var bytes = _isCounted || _count is not null
                 ? WorkEntry.Bytes(_database, cursor, _database.NewestReads)
                 : 1;
-            (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes), _droppedBytes + bytes);
+            _sizes = _sizes.Plus(0, -bytes);
+            _droppedBytes += bytes;
             dropped += WorkEntry.Drop(_database, cursor, _batch);
         }
 
@@ -109,8 +111,11 @@ public sealed partial class RocksEngine
         _stagedSizes = default;
         _generation++;
         // Open views keep the old caches.
-        (_caches, _index) = (new ScanCaches(0), new ChangeIndex(_database, _generation));
-        (_keyCount, _compacted, _workStart) = (0, 0, WorkAt(0));
+        _caches = new ScanCaches(0);
+        _index = new ChangeIndex(_database, _generation);
+        _keyCount = 0;
+        _compacted = 0;
+        _workStart = WorkAt(0);
     }
 
     public void Load(in Row row)
@@ -203,7 +208,8 @@ public sealed partial class RocksEngine
         }
 
         // A needless range tombstone would keep the next snapshot's files out of the last level.
-        var (start, end) = (Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+        var start = Keys.Generation(_generation + 1);
+        var end = Keys.Generation(uint.MaxValue);
         using var cursor = _database.Iterate(start, end);
         if (cursor.Seek(start))
         {

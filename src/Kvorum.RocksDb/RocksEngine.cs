@@ -72,23 +72,29 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         _path = path;
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
-        (_database, _isCompressed) = (database, options.IsCompressed);
+        _database = database;
+        _isCompressed = options.IsCompressed;
         _staging = new Staging(database);
         _loaders = [.. Enumerable.Range(0, 3).Select(i => new TableLoader(database, Path.Combine(path, $"{i}.load")))];
-        (_reclaimer, _reclaimAboveBytes) = (new SpaceReclaimer(database), options.ReclaimAboveBytes);
+        _reclaimer = new SpaceReclaimer(database);
+        _reclaimAboveBytes = options.ReclaimAboveBytes;
         try
         {
             var stored = database.Get(database.NewestReads, Keys.State);
             var state = stored is null ? EngineState.Empty : EngineState.Decode(stored, path);
-            (_generation, _keyCount, _compacted) = (state.Generation, state.KeyCount, state.Compacted);
+            _generation = state.Generation;
+            _keyCount = state.KeyCount;
+            _compacted = state.Compacted;
             _workStart = WorkAt(state.SupersededFrom);
             if (database.Get(database.NewestReads, Keys.Sizes) is { } sizes)
             {
-                (_sizes, _isCounted) = (DataSizes.Decode(sizes, path), true);
+                _sizes = DataSizes.Decode(sizes, path);
+                _isCounted = true;
             }
 
             Array.ForEach(_loaders, loader => loader.Discard());
-            (_caches, _index) = (new ScanCaches(state.Revision), new ChangeIndex(database, _generation));
+            _caches = new ScanCaches(state.Revision);
+            _index = new ChangeIndex(database, _generation);
             _index.Open(state.Revision, _batch);
             DropOtherGenerations();
             _newest = NewMoment(state, number: 1);
@@ -119,7 +125,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         get
         {
             var now = Environment.TickCount64;
-            if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && Newest is var newest && newest.TryHold())
+            var newest = Newest;
+            if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && newest.TryHold())
             {
                 var fileBytes = _database.Property("rocksdb.live-sst-files-size");
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
@@ -230,7 +237,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         var (place, before) = Supersede(key, revision, isDelete: true);
         Invariant.Holds(before is not null, "Only a key that exists is deleted.");
         _staging.Delete(place);
-        (_keyCount, _reclaimer.Markers) = (_keyCount - 1, _reclaimer.Markers + 1);
+        _keyCount--;
+        _reclaimer.Markers++;
         _caches.OnDeleted(place, revision.Main);
         AddTombstone(isLoaded: false, key, revision);
     }
@@ -381,7 +389,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         if (_foundKey is null || !_foundKey.AsSpan(Keys.PrefixBytes).SequenceEqual(key))
         {
             var place = Keys.Plain(_generation, Table.Newest, key);
-            (_foundRow, _foundKey) = (_staging.Get(place), place);
+            _foundRow = _staging.Get(place);
+            _foundKey = place;
         }
 
         return _foundRow;
@@ -393,7 +402,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         Invariant.Holds(
             IsLoading || revision.Main > _newest.State.Revision, "What is staged lies above the published revision.");
-        var (before, place) = (Find(key), _foundKey);
+        var before = Find(key);
+        var place = _foundKey;
         _foundKey = null;
         _index.Add(_staging.Batch, key, revision, isDelete);
         if (before is not null)
@@ -445,7 +455,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         _stagedSizes = _stagedSizes.Plus(0, bytes);
         if (_mayStoreSizes)
         {
-            (places, kind) = ([.. places, 0, 0, 0, 0], kind | Obsolete.Sized);
+            places = [.. places, 0, 0, 0, 0];
+            kind |= Obsolete.Sized;
             BinaryPrimitives.WriteUInt32LittleEndian(places.AsSpan(^sizeof(uint)), (uint)bytes);
         }
 

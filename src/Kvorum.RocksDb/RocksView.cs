@@ -128,9 +128,11 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
                 last = revision;
                 HistorySteps++;
-                if (range.Contains(key)
+                var isInRange = range.Contains(key);
+                skipsMax -= isInRange ? 0 : 1;
+                if (isInRange
                     ? TryGetChange(open, key, revision, isDelete, out var row) && !visitor.Visit(row)
-                    : --skipsMax < 0)
+                    : skipsMax < 0)
                 {
                     return revision.Main - 1;
                 }
@@ -182,7 +184,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
         var stored = open.Database.Get(open.Reads, Keys.History(open.State.Generation, key, revision))
             ?? throw new EngineCorruptException("The engine's files are corrupt: a row of the history is missing.");
-        row = open.Reader.Read(key, stored.AsSpan(8), isDelete);
+        row = open.Reader.Read(key, stored.AsSpan(Rows.HistoryPrefixBytes), isDelete);
         return true;
     }
 
@@ -206,8 +208,14 @@ internal sealed class RocksView(Moment moment) : IEngineView
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
         var wantsMore = true;
-        while (wantsMore && walk.MoveNext(fromRevision) && --steps >= 0)
+        while (wantsMore && walk.MoveNext(fromRevision))
         {
+            steps--;
+            if (steps < 0)
+            {
+                break;
+            }
+
             var header = walk.Header;
             wantsMore = waitingKey is null || (header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey))
                 || visitor.Visit(new Row(waitingKey, default, waiting));
@@ -220,7 +228,8 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
             if (header.IsTombstone && header.Mod.Main == compacted)
             {
-                (waitingKey, waiting) = (walk.Key.ToArray(), header);
+                waitingKey = walk.Key.ToArray();
+                waiting = header;
             }
             else
             {

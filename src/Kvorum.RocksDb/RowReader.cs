@@ -64,12 +64,12 @@ internal sealed class RowReader(
         {
             using var cursor = openCursor(start, [.. start.AsSpan()[..^Keys.RevisionBytes], 0xFF]);
             Check(cursor.Seek(start) && cursor.Key.SequenceEqual(start));
-            var first = WholeValue(cursor.Value[8..])[..^1];
+            var first = WholeValue(cursor.Value[Rows.HistoryPrefixBytes..])[..^1];
             Check(first.TryCopyTo(prefix));
             for (var filled = first.Length; filled < prefix.Length;)
             {
                 Check(cursor.MoveNext());
-                var stored = cursor.Value[8..];
+                var stored = cursor.Value[Rows.HistoryPrefixBytes..];
                 Check(stored.Length > Rows.HeaderBytes && Rows.IsDelta(stored));
                 var delta = Rows.Delta(stored);
                 Check(delta.Offset == filled && delta.Suffix[..^1].TryCopyTo(prefix[filled..]));

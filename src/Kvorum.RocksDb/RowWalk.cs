@@ -57,13 +57,22 @@ internal sealed class RowWalk : IDisposable
     private ReadOnlySpan<byte> NewestKey => _newest.Key[Keys.PrefixBytes..];
 
     public Row Read(RowReader reader) =>
-        reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
+        reader.Read(Key, _isAtHistory ? _history.Value[Rows.HistoryPrefixBytes..] : _newest.Value, Header.IsTombstone);
 
     /// <param name="fromRevision">Rows superseded before this revision may be skipped or repeated.</param>
     /// <param name="toRevision">Rows after this revision may be skipped.</param>
     public bool MoveNext(long fromRevision = 0, long toRevision = long.MaxValue)
     {
-        _hasNewest = Steps++ == 0 ? _newest.SeekFirst() : _isAtHistory ? _hasNewest : _newest.MoveNext();
+        Steps++;
+        if (Steps == 1)
+        {
+            _hasNewest = _newest.SeekFirst();
+        }
+        else if (!_isAtHistory)
+        {
+            _hasNewest = _newest.MoveNext();
+        }
+
         if (_sought is not null || _isAtHistory)
         {
             _hasHistory = ReadKey(_sought is null ? MoveHistory(fromRevision, toRevision) : _history.Seek(_sought));
@@ -77,7 +86,7 @@ internal sealed class RowWalk : IDisposable
             Since = BinaryPrimitives.ReadInt64LittleEndian(stored);
             var isTombstone = Since == Rows.Tombstone;
             Since = isTombstone ? long.MaxValue : Since;
-            Header = Rows.Header(stored[8..], isTombstone);
+            Header = Rows.Header(stored[Rows.HistoryPrefixBytes..], isTombstone);
         }
         else if (_hasNewest)
         {
@@ -100,7 +109,8 @@ internal sealed class RowWalk : IDisposable
     /// <summary>Seeks past the unwanted versions of a key that has many.</summary>
     private bool MoveHistory(long fromRevision, long toRevision)
     {
-        if (++_versions < StepsPerSeek || (Since >= fromRevision && Header.Mod.Main <= toRevision))
+        _versions++;
+        if (_versions < StepsPerSeek || (Since >= fromRevision && Header.Mod.Main <= toRevision))
         {
             return _history.MoveNext();
         }
@@ -117,8 +127,12 @@ internal sealed class RowWalk : IDisposable
         {
             var stored = _history.Key;
             var previous = HistoryKey;
-            (_historyKey, _previousKey) = (
-                _previousKey.Length < stored.Length ? new byte[stored.Length * 2] : _previousKey, _historyKey);
+            (_historyKey, _previousKey) = (_previousKey, _historyKey);
+            if (_historyKey.Length < stored.Length)
+            {
+                _historyKey = new byte[stored.Length * 2];
+            }
+
             _historyKeyLength = Keys.ReadHistory(stored, _historyKey);
             _versions = HistoryKey.SequenceEqual(previous) ? _versions : 0;
         }

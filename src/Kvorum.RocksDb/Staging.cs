@@ -56,7 +56,8 @@ internal sealed class Staging(Database database) : IDisposable
     {
         Batch.Put(key, value);
         var entry = EntryOf(key, isNew);
-        (entry.Offset, entry.Length) = (Batch.Length - value.Length, value.Length);
+        entry.Offset = Batch.Length - value.Length;
+        entry.Length = value.Length;
     }
 
     /// <summary>
@@ -82,7 +83,9 @@ internal sealed class Staging(Database database) : IDisposable
                 _deleted.Add((key, key));
             }
 
-            (_deleted[^1], _taken, _isRangeOpen) = ((_deleted[^1].First, key), null, true);
+            _deleted[^1] = (_deleted[^1].First, key);
+            _taken = null;
+            _isRangeOpen = true;
             return;
         }
 
@@ -105,7 +108,8 @@ internal sealed class Staging(Database database) : IDisposable
 
         if (_scanned.TryPeek(out var next) && next.Key.AsSpan().SequenceEqual(key))
         {
-            (_taken, _isRangeOpen) = (key, _isRangeOpen && _taken is null);
+            _isRangeOpen = _isRangeOpen && _taken is null;
+            _taken = key;
             return _scanned.Dequeue().Value;
         }
 
@@ -176,7 +180,8 @@ internal sealed class Staging(Database database) : IDisposable
 
     private Entry EntryOf(byte[] key, bool isNew)
     {
-        (_taken, _isRangeOpen) = (null, false);
+        _taken = null;
+        _isRangeOpen = false;
         var added = new Entry(key) { IsNew = isNew };
         return !_entries.Add(added) && _entries.TryGetValue(added, out var existing) ? existing : added;
     }
@@ -193,7 +198,10 @@ internal sealed class Staging(Database database) : IDisposable
     private void ForgetScanned()
     {
         _scanned.Clear();
-        (_scannedBytes, _keeper, _taken, _isRangeOpen) = (0, null, null, false);
+        _scannedBytes = 0;
+        _keeper = null;
+        _taken = null;
+        _isRangeOpen = false;
     }
 
     private sealed class Entry(byte[] key)
@@ -236,7 +244,8 @@ internal sealed class Staging(Database database) : IDisposable
             var start = key.ToArray();
             _staged = staging._entries.GetViewBetween(new Entry(start), new Entry(end)).GetEnumerator();
             _deleted = staging._deleted.FindAll(range => range.Last.AsSpan().SequenceCompareTo(start) >= 0);
-            (_hasStaged, _hasWritten) = (MoveStaged(), SkipDeleted(written.Seek(key)));
+            _hasStaged = MoveStaged();
+            _hasWritten = SkipDeleted(written.Seek(key));
             return Settle();
         }
 

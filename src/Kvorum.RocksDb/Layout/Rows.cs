@@ -10,7 +10,10 @@ internal static class Rows
     public const int HeaderBytes = 8 + 4 + 8 + 8 + 8;
 
     /// <summary>The header size of a history row, which starts with the revision that superseded it.</summary>
-    public const int HistoryHeaderBytes = 8 + HeaderBytes;
+    public const int HistoryHeaderBytes = HistoryPrefixBytes + HeaderBytes;
+
+    /// <summary>The size of the superseding revision at the start of a history row.</summary>
+    public const int HistoryPrefixBytes = sizeof(long);
 
     /// <summary>Stored as the superseding revision of a tombstone, which might never be superseded.</summary>
     public const long Tombstone = -1;
@@ -76,9 +79,9 @@ internal static class Rows
     /// <param name="since">Main revision of the row that superseded it, or <see cref="Tombstone"/>.</param>
     public static ReadOnlySpan<byte> WriteHistory(ref byte[] buffer, long since, ReadOnlySpan<byte> row)
     {
-        var bytes = Room(ref buffer, 8 + row.Length);
+        var bytes = Room(ref buffer, HistoryPrefixBytes + row.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes, since);
-        row.CopyTo(bytes[8..]);
+        row.CopyTo(bytes[HistoryPrefixBytes..]);
         return bytes;
     }
 

@@ -133,7 +133,8 @@ internal sealed unsafe class Database
     /// <summary>Returns a copy of a key's value; null if the key does not exist.</summary>
     public byte[]? Get(nint readOptions, ReadOnlySpan<byte> key)
     {
-        if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
+        var slice = Pin(readOptions, key, out var value);
+        if (slice == 0)
         {
             return null;
         }
@@ -148,7 +149,8 @@ internal sealed unsafe class Database
     /// </summary>
     public bool TryCopy(nint readOptions, ReadOnlySpan<byte> key, Span<byte> destination)
     {
-        if (Pin(readOptions, key, out var value) is not (not 0 and var slice))
+        var slice = Pin(readOptions, key, out var value);
+        if (slice == 0)
         {
             return false;
         }

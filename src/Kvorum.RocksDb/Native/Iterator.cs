@@ -135,7 +135,8 @@ internal sealed unsafe class Iterator : IForwardCursor
         {
             nuint length;
             _key = Native.rocksdb_iter_key(_handle, &length);
-            (_keyLength, HasGivenUp) = ((int)length, false);
+            _keyLength = (int)length;
+            HasGivenUp = false;
             return true;
         }
 

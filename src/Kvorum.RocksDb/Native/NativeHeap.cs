@@ -16,8 +16,9 @@ internal static unsafe class NativeHeap
     public static void PinMmapThreshold()
     {
         const int MmapThreshold = -3;
-        if (AppContext.TryGetSwitch("Kvorum.RocksDb.PinMmapThreshold", out var isAsked) && isAsked
-            && Find("mallopt") is var set and not 0)
+        var isEnabled = AppContext.TryGetSwitch("Kvorum.RocksDb.PinMmapThreshold", out var isAsked) && isAsked;
+        var set = isEnabled ? Find("mallopt") : nint.Zero;
+        if (set != 0)
         {
             _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
         }
@@ -27,10 +28,14 @@ internal static unsafe class NativeHeap
     /// Returns free pages to the system regularly (malloc_trim(3)). A node's work moves between threads, and glibc
     /// has up to eight heaps per core for them. Each would grow to the size of the block cache, and stay there.
     /// </summary>
-    public static IDisposable? StartTrimming() => Find("malloc_trim") is var trim and not 0
-        ? TimeProvider.System.CreateTimer(
-            _ => ((delegate* unmanaged<nuint, int>)trim)(0), null, TrimInterval, TrimInterval)
-        : null;
+    public static IDisposable? StartTrimming()
+    {
+        var trim = Find("malloc_trim");
+        return trim != 0
+            ? TimeProvider.System.CreateTimer(
+                _ => ((delegate* unmanaged<nuint, int>)trim)(0), null, TrimInterval, TrimInterval)
+            : null;
+    }
 
     private static nint Find(string function) =>
         OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out var libc)

@@ -60,11 +60,14 @@ internal static class FileArchive
         var buffer = new byte[BufferBytes];
         var found = ReadNumber(source);
         Check(found == format && format != 0, $"their format is {found:x16}, and this engine's is {format:x16}");
-        var (kind, number) = (TableKind, 0UL);
+        var kind = TableKind;
+        var number = 0UL;
         for (var tables = 0; kind == TableKind; tables++)
         {
             var previous = number;
-            (kind, number, var length) = (ReadNumber(source), ReadNumber(source), (long)ReadNumber(source));
+            kind = ReadNumber(source);
+            number = ReadNumber(source);
+            var length = (long)ReadNumber(source);
             Check(kind is TableKind or ManifestKind && length >= 0, "a file has an unknown kind or an invalid length");
             Check(kind == ManifestKind || (number > previous && tables < TablesMax), "tables are unsorted or too many");
             using var file = disk.Open(Path.Combine(path, NameOf(kind, number)), create: true);
