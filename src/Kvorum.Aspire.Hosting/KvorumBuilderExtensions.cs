@@ -124,7 +124,9 @@ public static class KvorumBuilderExtensions
         static void Assign(KvorumNodeResource node, string name, int port)
         {
             var endpoint = node.Annotations.OfType<EndpointAnnotation>().Single(endpoint => endpoint.Name == name);
-            (endpoint.TargetHost, endpoint.Port, endpoint.TargetPort) = (ClusterDirectory.Host, port, port);
+            endpoint.TargetHost = ClusterDirectory.Host;
+            endpoint.Port = port;
+            endpoint.TargetPort = port;
         }
     }
 }

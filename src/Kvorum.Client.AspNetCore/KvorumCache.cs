@@ -50,7 +50,8 @@ internal sealed class KvorumCache(
     {
         ArgumentNullException.ThrowIfNull(value);
         ArgumentNullException.ThrowIfNull(options);
-        var (at, now) = (KeyOf(key), time.GetUtcNow());
+        var at = KeyOf(key);
+        var now = time.GetUtcNow();
         var end = EndOf(options, now);
         var sliding = TimeSpan.Zero;
         if ((options.SlidingExpiration ?? (end is null ? defaultSliding : null)) is { } asked)

@@ -85,7 +85,8 @@ public sealed partial class KvorumClient
     {
         ArgumentNullException.ThrowIfNull(output);
         var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
-        var (problems, causes) = (new List<string>(), FailureCauses.None);
+        var problems = new List<string>();
+        var causes = FailureCauses.None;
         for (int i = 0, renewals = 0; i < endpoints.Length; i++)
         {
             var endpoint = endpoints[i];
@@ -117,7 +118,8 @@ public sealed partial class KvorumClient
             }
             catch (GrpcException e) when (AuthErrors.RefusalOf(e.Message) is { } refusal)
             {
-                if (done > 0 || !_caller.Login.TryDiscard(token, e.Message) || ++renewals > Login.RenewalsMax)
+                renewals++;
+                if (done > 0 || !_caller.Login.TryDiscard(token, e.Message) || renewals > Login.RenewalsMax)
                 {
                     throw refusal;
                 }

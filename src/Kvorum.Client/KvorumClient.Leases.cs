@@ -107,7 +107,8 @@ public sealed partial class KvorumClient
         Bytes key, Bytes value, TimeSpan ttl, CallOptions options, CancellationToken cancel)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ttl, TimeSpan.Zero);
-        if (Volatile.Read(ref _lackedTtlAt) is var at && (at == 0 || Time.GetElapsedTime(at) >= TtlProbeInterval))
+        var lackedAt = Volatile.Read(ref _lackedTtlAt);
+        if (lackedAt == 0 || Time.GetElapsedTime(lackedAt) >= TtlProbeInterval)
         {
             // Set both Lease and IgnoreLease, so that a server which ignores the TTL metadata refuses the put.
             var request = new V3.PutRequest { Key = Messages.ToPb(key), Value = Messages.ToPb(value), Lease = 1 };

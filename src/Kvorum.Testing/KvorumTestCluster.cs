@@ -247,8 +247,9 @@ public sealed class KvorumTestCluster : IAsyncDisposable
             return false;
         }
 
-        var followers = Nodes.Count(other => other != node && other.IsRunning && _network.AreConnected(node, other)
-            && other.Kvorum.Status is var status && status.Leader == leader.Node && status.Term == leader.Term);
+        var followers = Nodes.Where(other => other != node && other.IsRunning && _network.AreConnected(node, other))
+            .Select(other => other.Kvorum.Status)
+            .Count(status => status.Leader == leader.Node && status.Term == leader.Term);
         return (followers + 1) * 2 > Nodes.Count;
     }
 

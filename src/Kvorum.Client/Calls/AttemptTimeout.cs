@@ -23,7 +23,9 @@ internal sealed class AttemptTimeout : IDisposable
     /// <param name="clock">The call's clock; null for a fixed timeout that is never extended.</param>
     public AttemptTimeout(TimeSpan limit, CallClock? clock, Endpoint endpoint, TimeProvider time)
     {
-        (_limit, _clock, _endpoint) = (limit, clock, endpoint);
+        _limit = limit;
+        _clock = clock;
+        _endpoint = endpoint;
         _timer = time.CreateTimer(static own => ((AttemptTimeout)own!).OnDue(), this, limit, Timeout.InfiniteTimeSpan);
     }
 
@@ -73,7 +75,8 @@ internal sealed class AttemptTimeout : IDisposable
         if (_clock is not null)
         {
             _clock.OnData();
-            _timer.Change(_clock.Left is var left && left < atMost ? left : atMost, Timeout.InfiniteTimeSpan);
+            var left = _clock.Left;
+            _timer.Change(left < atMost ? left : atMost, Timeout.InfiniteTimeSpan);
         }
     }
 

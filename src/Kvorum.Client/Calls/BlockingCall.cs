@@ -128,12 +128,14 @@ internal static class BlockingCall
     private static byte[] ReadBody(Stream stream)
     {
         using var body = new MemoryStream();
-        var (header, payload) = (new byte[FrameHeaderBytes], new byte[FrameBytesMax]);
+        var header = new byte[FrameHeaderBytes];
+        var payload = new byte[FrameBytesMax];
         for (var bytesLeft = 8 * FrameBytesMax; bytesLeft > 0;)
         {
             stream.ReadExactly(header);
             var length = (int)(BinaryPrimitives.ReadUInt32BigEndian(header) >> 8);
-            var (type, flags) = ((FrameType)header[3], header[4]);
+            var type = (FrameType)header[3];
+            var flags = header[4];
             if (length > FrameBytesMax || type is FrameType.GoAway)
             {
                 break;
@@ -160,10 +162,14 @@ internal static class BlockingCall
         where TResponse : class, IMessage<TResponse>
     {
         List<TResponse> responses = [];
-        while (body.Length >= GrpcFraming.HeaderBytes && body[0] == 0
-            && BinaryPrimitives.ReadUInt32BigEndian(body[1..]) is var length
-            && length <= body.Length - GrpcFraming.HeaderBytes)
+        while (body.Length >= GrpcFraming.HeaderBytes && body[0] == 0)
         {
+            var length = BinaryPrimitives.ReadUInt32BigEndian(body[1..]);
+            if (length > body.Length - GrpcFraming.HeaderBytes)
+            {
+                break;
+            }
+
             responses.Add(parser.ParseFrom(body.Slice(GrpcFraming.HeaderBytes, (int)length)));
             body = body[(GrpcFraming.HeaderBytes + (int)length)..];
         }

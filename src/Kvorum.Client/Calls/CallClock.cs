@@ -78,8 +78,9 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     {
         lock (_lock)
         {
-            if (_transfer is not null && ++_repeatedTransfers <= RepeatedTransfersMax)
+            if (_transfer is not null && _repeatedTransfers < RepeatedTransfersMax)
             {
+                _repeatedTransfers++;
                 _earlierTransfers += Transfer;
             }
 

@@ -52,7 +52,11 @@ internal sealed class ClusterHistory(ILogger logger)
     };
 
     /// <summary>Whether earlier responses came from a cluster with another id.</summary>
-    public bool IsNew(ulong cluster) => Volatile.Read(ref _cluster) is var known && known != 0 && known != cluster;
+    public bool IsNew(ulong cluster)
+    {
+        var known = Volatile.Read(ref _cluster);
+        return known != 0 && known != cluster;
+    }
 
     /// <param name="sent">The value of <see cref="Now"/> before the request was sent.</param>
     /// <param name="isLinearizable">
@@ -78,7 +82,9 @@ internal sealed class ClusterHistory(ILogger logger)
                 _ = _leasesEnded.CancelAsync();
                 _leasesEnded = new CancellationTokenSource();
                 _ = _ended.CancelAsync(); // The token changes now; its callbacks run outside the lock.
-                (_ended, _revision, _incarnations) = (new CancellationTokenSource(), 0, null);
+                _ended = new CancellationTokenSource();
+                _revision = 0;
+                _incarnations = null;
             }
 
             _cluster = cluster != 0 ? cluster : _cluster;
@@ -108,7 +114,8 @@ internal sealed class ClusterHistory(ILogger logger)
             return false;
         }
 
-        var (former, present) = (before.Split(','), now.Split(','));
+        var former = before.Split(',');
+        var present = now.Split(',');
         return !former.Intersect(present).Any() && former.Select(IdOf).Intersect(present.Select(IdOf)).Any();
 
         static string IdOf(string member) => member.Split('=')[0];

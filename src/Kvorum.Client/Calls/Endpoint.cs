@@ -271,7 +271,8 @@ internal sealed class Endpoint : IDisposable
         // Omit the placeholder, because etcd 3.4 verifies a token even while authentication is off.
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
         var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
-        (_isEtcd, _hasResponded) = (!response.Headers.NonValidated.Contains("date"), true);
+        _isEtcd = !response.Headers.NonValidated.Contains("date");
+        _hasResponded = true;
         return response;
     }
 
@@ -285,7 +286,8 @@ internal sealed class Endpoint : IDisposable
 
         CallSpans.Propagate(request);
         var response = await (_isEtcd ? _etcdHttp : _http).SendAsync(request, cancel).ConfigureAwait(false);
-        (_certificateHint, _diagnose) = ("", null);
+        _certificateHint = "";
+        _diagnose = null;
         return response;
     }
 

@@ -33,8 +33,11 @@ internal sealed class EndpointPool : IDisposable
     private Task<Endpoint[]>? _lookup;
 
     /// <param name="closing">Fires before the pool is disposed.</param>
-    public EndpointPool(KvorumClientOptions options, CancellationToken closing) =>
-        (_options, _closing) = (options, closing);
+    public EndpointPool(KvorumClientOptions options, CancellationToken closing)
+    {
+        _options = options;
+        _closing = closing;
+    }
 
     /// <summary>
     /// The index of the endpoint to try first: the leader if it is known, otherwise the last one that responded.
@@ -180,7 +183,8 @@ internal sealed class EndpointPool : IDisposable
                 throw Unresolved(problem);
             }
 
-            (_isStale, _lookedUpAt) = (problem is not null, _options.Time.GetTimestamp());
+            _isStale = problem is not null;
+            _lookedUpAt = _options.Time.GetTimestamp();
             return _endpoints;
         }
     }

@@ -16,7 +16,8 @@ internal sealed class LargeBody(byte[] body, Action<int> onSending) : HttpConten
         {
             var part = body.AsMemory(sent, Math.Min(CallClock.PartBytes, body.Length - sent));
             await stream.WriteAsync(part, cancellationToken).ConfigureAwait(false);
-            onSending(sent += part.Length);
+            sent += part.Length;
+            onSending(sent);
         }
     }
 

@@ -94,7 +94,8 @@ internal sealed class Login(KvorumClientOptions options)
         var request = new V3.AuthenticateRequest { Name = options.User, Password = options.Password };
         if (BlockingCall.Run(endpoint, options.Tls, EtcdMethods.Authenticate, [request], null, limit) is [var response])
         {
-            Volatile.Write(ref _token, token = response.Token);
+            token = response.Token;
+            Volatile.Write(ref _token, token);
         }
         else
         {
@@ -128,12 +129,14 @@ internal sealed class Login(KvorumClientOptions options)
             var token = Volatile.Read(ref _token);
             if (token is null && isLocal)
             {
-                (token, isLocal) = (Basic, false);
+                token = Basic;
+                isLocal = false;
             }
             else if (token is null)
             {
                 var login = await LogInAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
-                if ((token = login.Answer) is null)
+                token = login.Answer;
+                if (token is null)
                 {
                     return new Attempt<T>(login.Outcome, default, login.Code, login.Problem, login.Causes)
                     {

@@ -46,7 +46,8 @@ internal sealed class OutageLog
                 return;
             }
 
-            (failures, duration) = (_failures, Stopwatch.GetElapsedTime(_beganAt));
+            failures = _failures;
+            duration = Stopwatch.GetElapsedTime(_beganAt);
             _failures = 0;
         }
 

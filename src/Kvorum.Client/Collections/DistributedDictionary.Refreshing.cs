@@ -68,7 +68,8 @@ public sealed partial class DistributedDictionary<TValue>
     /// <summary>Watches the cluster only until the local copy has caught up. Calls must not overlap.</summary>
     private async Task RefreshOnceAsync(CancellationToken cancel)
     {
-        var (began, mustShow) = (_client.Options.Time.GetTimestamp(), Volatile.Read(ref _mustShow));
+        var began = _client.Options.Time.GetTimestamp();
+        var mustShow = Volatile.Read(ref _mustShow);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         var following = _copy.FollowAsync(stop.Token);
         try

@@ -17,11 +17,14 @@ internal sealed class HeldItems(KvorumClient client)
     public async Task<(List<KeyValue> Items, TimeSpan? Wait)> FindAbandonedAsync(
         KeyValue[] held, bool hasOthers, CancellationToken cancel)
     {
-        var (known, leases) = (Volatile.Read(ref _leases), new Dictionary<long, long?>());
-        var (abandoned, interval) = (new List<KeyValue>(), hasOthers ? BusyInterval : IdleInterval);
+        var known = Volatile.Read(ref _leases);
+        var leases = new Dictionary<long, long?>();
+        var abandoned = new List<KeyValue>();
+        var interval = hasOthers ? BusyInterval : IdleInterval;
         foreach (var item in held)
         {
-            var (lease, now) = (QueueId.Of(item.Key.Span).Order, client.Time.GetTimestamp());
+            var lease = QueueId.Of(item.Key.Span).Order;
+            var now = client.Time.GetTimestamp();
             var seen = known.GetValueOrDefault(lease, now);
             if (seen is { } at && (known.ContainsKey(lease) ? client.Time.GetElapsedTime(at) >= interval : !hasOthers))
             {

@@ -33,7 +33,9 @@ internal static class PrivateSetters
     public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
     {
         // Setter calls are identified by their position in the call order, which is the same in every pass.
-        var (outer, calls, needed) = (_isNeeded, new List<Func<bool>>(), new HashSet<int>());
+        var outer = _isNeeded;
+        var calls = new List<Func<bool>>();
+        var needed = new HashSet<int>();
         _isNeeded = isRestored =>
         {
             calls.Add(isRestored);
@@ -43,7 +45,8 @@ internal static class PrivateSetters
         {
             while (true)
             {
-                var (value, count) = (JsonSerializer.Deserialize(json, type), needed.Count);
+                var value = JsonSerializer.Deserialize(json, type);
+                var count = needed.Count;
                 needed.UnionWith(Enumerable.Range(0, calls.Count).Where(i => !needed.Contains(i) && !calls[i]()));
                 if (needed.Count == count)
                 {

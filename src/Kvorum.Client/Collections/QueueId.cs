@@ -52,6 +52,13 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
     /// </summary>
     private const string Stamped = Zeros + "04";
 
+    // The offsets of the fields in an id, in digits.
+    private const int StateAt = 11;
+    private const int OrderAt = 12;
+    private const int AttemptsAt = 28;
+    private const int FlagsAt = 34;
+
+    private const int StampDigits = 12;
     private const int RandomBits = 20;
     private const long AttemptsMax = 0xffffff;
 
@@ -71,11 +78,14 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
         Math.Clamp((time - DateTimeOffset.UnixEpoch).Ticks / (TimeSpan.TicksPerMillisecond / 10), 0, StampMax);
 
     /// <summary>Reads the id at the end of a key.</summary>
-    public static QueueId Of(ReadOnlySpan<byte> key) =>
-        IdOf(key) is var id && id.StartsWith(Zeros, StringComparison.Ordinal) && id[11] is >= '1' and <= '3'
-        && Hex(id[12..28]) is { } order && Hex(id[28..34]) is { } attempts
-            ? new((ItemState)(id[11] - '0'), order, attempts, id[^1] == '1')
-            : default;
+    public static QueueId Of(ReadOnlySpan<byte> key)
+    {
+        var id = IdOf(key);
+        return id.StartsWith(Zeros, StringComparison.Ordinal) && id[StateAt] is >= '1' and <= '3'
+            && Hex(id[OrderAt..AttemptsAt]) is { } order && Hex(id[AttemptsAt..FlagsAt]) is { } attempts
+                ? new((ItemState)(id[StateAt] - '0'), order, attempts, id[^1] == '1')
+                : default;
+    }
 
     /// <summary>Returns a dead letter's number of attempts; null if its id lacks it, as in release 0.4.</summary>
     public static long? DeadAttemptsOf(ReadOnlySpan<byte> key) =>
@@ -91,8 +101,11 @@ internal readonly record struct QueueId(ItemState State, long Order, long Attemp
     public static string Draw(long stamp) => string.Create(
         CultureInfo.InvariantCulture, $"{First(stamp)}{RandomNumberGenerator.GetInt32(1 << 28):x7}");
 
-    public static long? StampOf(ReadOnlySpan<byte> key) =>
-        IdOf(key) is var id && id.StartsWith(Stamped, StringComparison.Ordinal) ? Hex(id[13..25]) : null;
+    public static long? StampOf(ReadOnlySpan<byte> key)
+    {
+        var id = IdOf(key);
+        return id.StartsWith(Stamped, StringComparison.Ordinal) ? Hex(id.Substring(Stamped.Length, StampDigits)) : null;
+    }
 
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,

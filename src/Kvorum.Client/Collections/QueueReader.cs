@@ -29,9 +29,11 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         IReadOnlySet<Bytes> unmovable, Predicate<KeyValue> isLeftOut, CancellationToken cancel)
     {
         // Read concurrently, because the older a response is, the more of its items other consumers have taken.
-        var (first, second) = (ReadEnqueuedAsync(unmovable, cancel), ReadScheduledAsync(unmovable, cancel));
+        var first = ReadEnqueuedAsync(unmovable, cancel);
+        var second = ReadScheduledAsync(unmovable, cancel);
         await Task.WhenAll(first, second).ConfigureAwait(false);
-        var (enqueued, scheduled) = (await first.ConfigureAwait(false), await second.ConfigureAwait(false));
+        var enqueued = await first.ConfigureAwait(false);
+        var scheduled = await second.ConfigureAwait(false);
         var byState = scheduled.Items.ToLookup(item => QueueId.Of(item.Key.Span).State is ItemState.Held);
         var held = await _held.FindAbandonedAsync(
             [.. byState[true]], hasOthers: enqueued.Items.Length > 0 || byState[false].Any(), cancel)
@@ -76,7 +78,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         var listing = client.ListAsync(range, KeysOnly with { Limit = PageKeys }, cancel);
         var marking = client.ListAsync(keys.MarkersOf(range), KeysOnly, cancel);
         await Task.WhenAll(listing, marking).ConfigureAwait(false);
-        var (page, markers) = (await listing.ConfigureAwait(false), await marking.ConfigureAwait(false));
+        var page = await listing.ConfigureAwait(false);
+        var markers = await marking.ConfigureAwait(false);
         var revision = Math.Min(page.Revision, markers.Revision);
         var taken = markers.Items.Select(marker => marker.Key).ToHashSet();
         var free = new List<KeyValue>();
@@ -97,7 +100,9 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
     /// <returns>The held items, and the first failed ones whose delay is over.</returns>
     private async Task<QueueFront> ReadScheduledAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancel)
     {
-        var (range, revision, due) = (keys.Scheduled, long.MaxValue, 0);
+        var range = keys.Scheduled;
+        var revision = long.MaxValue;
+        var due = 0;
         var found = new List<KeyValue>();
         TimeSpan? wait = null;
         for (var limit = FrontMax; ; limit *= 2)
@@ -116,7 +121,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
             var isDelayed = false;
             foreach (var item in page.Items)
             {
-                var (id, isMarked) = (QueueId.Of(item.Key.Span), marked.Contains(keys.MarkerOf(item.Key)));
+                var id = QueueId.Of(item.Key.Span);
+                var isMarked = marked.Contains(keys.MarkerOf(item.Key));
                 var left = id.State is ItemState.Retry ? id.Time - client.Time.GetUtcNow() : TimeSpan.Zero;
 
                 // Ignore an implausibly long delay, which means that the writer's clock is ahead.

@@ -40,7 +40,8 @@ internal sealed class RevisionWaiters
     {
         lock (_lock)
         {
-            (_reached, _replaced) = (revision, replaced);
+            _reached = revision;
+            _replaced = replaced;
             while (!replaced.IsCancellationRequested
                 && _waiting.TryPeek(out var waiter, out var wanted) && wanted <= _reached)
             {

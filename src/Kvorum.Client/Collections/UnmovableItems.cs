@@ -25,7 +25,8 @@ internal sealed class UnmovableItems(TimeProvider time)
         {
             if (time.GetElapsedTime(_refusedAt) >= RetryPause)
             {
-                (_keys, _bytes) = ([], 0);
+                _keys = [];
+                _bytes = 0;
             }
 
             return _keys;
@@ -36,7 +37,8 @@ internal sealed class UnmovableItems(TimeProvider time)
     {
         lock (_lock)
         {
-            (_keys, _bytes) = ([], 0);
+            _keys = [];
+            _bytes = 0;
         }
     }
 
@@ -51,7 +53,10 @@ internal sealed class UnmovableItems(TimeProvider time)
                 return false;
             }
 
-            (_keys, _bytes, _refusedAt, _lastError) = (_keys.Add(key), bytes, time.GetTimestamp(), error);
+            _keys = _keys.Add(key);
+            _bytes = bytes;
+            _refusedAt = time.GetTimestamp();
+            _lastError = error;
             return true;
         }
     }

@@ -73,7 +73,9 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     /// <returns>The first available items, and the keys that should stay cached.</returns>
     private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(Bytes[] known, CancellationToken cancel)
     {
-        var (free, kept, at) = (new List<KeyValue>(), new List<Bytes>(), 0);
+        var free = new List<KeyValue>();
+        var kept = new List<Bytes>();
+        var at = 0;
         for (; at < known.Length && free.Count < QueueReader.FrontMax; at += CheckKeysMax)
         {
             var reads = known.Skip(at).Take(CheckKeysMax).SelectMany(key => (Step[])

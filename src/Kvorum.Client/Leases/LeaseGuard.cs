@@ -143,7 +143,8 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
     /// <returns>Whether every lease got a response.</returns>
     private bool Renew(Endpoint endpoint, Lease[] batch, string? token, TimeSpan limit)
     {
-        var (asked, sent) = (caller.Time.GetTimestamp(), caller.History.Now);
+        var asked = caller.Time.GetTimestamp();
+        var sent = caller.History.Now;
         var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id });
         var responses = BlockingCall.Run(endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, token, limit);
         foreach (var (lease, response) in batch.Zip(responses).Where(pair => pair.First.Id == pair.Second.ID))

@@ -81,7 +81,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     public async Task<(IReadOnlyList<KeyValue> Places, long Revision)> ListAsync(
         ListOptions options, CancellationToken cancel)
     {
-        var (wanted, page) = (options.Limit, options);
+        var wanted = options.Limit;
+        var page = options;
         while (true)
         {
             var found = await client.ListAsync(Range, page, cancel).ConfigureAwait(false);

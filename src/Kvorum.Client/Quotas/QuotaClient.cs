@@ -16,7 +16,11 @@ public sealed class QuotaClient
     private readonly Caller _caller;
     private readonly KvorumClientOptions _options;
 
-    internal QuotaClient(Caller caller, KvorumClientOptions options) => (_caller, _options) = (caller, options);
+    internal QuotaClient(Caller caller, KvorumClientOptions options)
+    {
+        _caller = caller;
+        _options = options;
+    }
 
     /// <summary>Limits the keys that start with a prefix, for every user including root.</summary>
     /// <param name="prefix">At most 1,024 bytes; empty for all keys.</param>
@@ -64,7 +68,9 @@ public sealed class QuotaClient
     /// </summary>
     public async Task<QuotaList> ListAsync(CancellationToken cancel = default)
     {
-        var (prefixes, users, usual) = (new List<PrefixUsage>(), new List<UserUsage>(), new UserLimits());
+        var prefixes = new List<PrefixUsage>();
+        var users = new List<UserUsage>();
+        var usual = new UserLimits();
         await ReadPagesAsync("/v1/quotas?", page =>
         {
             prefixes.AddRange(QuotaJson.Items(page, "prefixes", QuotaJson.PrefixOf));

@@ -14,7 +14,8 @@ internal static class QuotaJson
 
     public static PrefixUsage PrefixOf(JsonElement json)
     {
-        var (name, limits) = (json.GetProperty("prefix"), json.GetProperty("limits"));
+        var name = json.GetProperty("prefix");
+        var limits = json.GetProperty("limits");
         Bytes prefix = Text(json, "encoding") == "base64" ? name.GetBytesFromBase64() : Bytes.FromText($"{name}");
         return new(
             prefix, Number(json, "bytes") ?? 0, Number(json, "keys") ?? 0,

@@ -74,12 +74,15 @@ internal sealed class ConnectionString
     /// Returns a value that is safe to quote in errors. It rejects one with '=', because after a wrong separator a
     /// value includes the following settings.
     /// </summary>
-    private string? FindQuotable(string key, bool isPath = false) =>
-        Find(key) is var text && text is not null && text.Contains('=') && !(isPath && File.Exists(text))
+    private string? FindQuotable(string key, bool isPath = false)
+    {
+        var text = Find(key);
+        return text is not null && text.Contains('=') && !(isPath && File.Exists(text))
             ? throw new ArgumentException(
                 $"{key}: expected {(isPath ? "an existing file" : "one value")}, found text with '='. Separate "
                 + "settings with semicolons.")
             : text;
+    }
 
     private IReadOnlyList<Uri> ReadEndpoints(bool hasTls)
     {
@@ -100,7 +103,8 @@ internal sealed class ConnectionString
     private SslClientAuthenticationOptions? ReadTls()
     {
         var authority = FindQuotable("CaCert", isPath: true);
-        var (certificate, key) = (FindQuotable("Cert", isPath: true), FindQuotable("Key", isPath: true));
+        var certificate = FindQuotable("Cert", isPath: true);
+        var key = FindQuotable("Key", isPath: true);
         var hasFiles = (authority ?? certificate ?? key) is not null;
         var isOn = hasFiles;
         if (FindQuotable("Tls") is { } text && !bool.TryParse(text, out isOn))

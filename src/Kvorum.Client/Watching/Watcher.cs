@@ -144,7 +144,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             while (true)
             {
                 var answer = await stream.ReadAsync().ConfigureAwait(false);
-                var (cluster, revision) = (answer.Header?.ClusterId ?? 0, answer.Header?.Revision ?? 0);
+                var cluster = answer.Header?.ClusterId ?? 0;
+                var revision = answer.Header?.Revision ?? 0;
                 if (!answer.Created)
                 {
                     _caller.History.Observe(_opened, cluster, revision, hints: default, isLinearizable: false);
@@ -156,7 +157,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
                 if (Take(answer, endpoint) is { } told)
                 {
-                    (_isConnected, _rejectedTokens) = (true, 0);
+                    _isConnected = true;
+                    _rejectedTokens = 0;
                     endpoint.Outage.Served(_caller.Logger, endpoint.Name, hasQuorum: false);
                     return told;
                 }
@@ -165,8 +167,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         catch (Exception e) when (e is IOException or HttpRequestException or GrpcException or TimeoutException)
         {
             _isConnected = false;
-            if (_caller.Login.TryDiscard(_token, e.Message) && ++_rejectedTokens <= Login.RenewalsMax)
+            if (_caller.Login.TryDiscard(_token, e.Message) && _rejectedTokens < Login.RenewalsMax)
             {
+                _rejectedTokens++;
                 return null;
             }
 
@@ -193,7 +196,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
     private void LogBreak(LogLevel level, string problem)
     {
-        var (range, next) = (_range.From.ToString(), Revision + 1);
+        var range = _range.From.ToString();
+        var next = Revision + 1;
         _caller.Logger.WatchBroke(level, range, problem, next);
     }
 

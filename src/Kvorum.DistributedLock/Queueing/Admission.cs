@@ -109,7 +109,9 @@ internal sealed record Admission
         cancel.ThrowIfCancellationRequested();
         using var span = LockSpans.Start(_kind);
         var ticket = _session.Enqueue(this, isTimedOut: timeoutMs == 0);
-        var (admitted, isAdmitted, graceMs) = (ticket.Admitted.Task, false, GraceMs);
+        var admitted = ticket.Admitted.Task;
+        var isAdmitted = false;
+        var graceMs = GraceMs;
         try
         {
             // A timeout of zero asks for one attempt, which only the client's timeout limits.

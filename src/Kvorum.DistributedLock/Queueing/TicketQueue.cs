@@ -144,7 +144,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     public void OnCommitted(TransactionResult result)
     {
         var sent = _sent;
-        (_sent, IsIsolated) = (default, false);
+        _sent = default;
+        IsIsolated = false;
         sent.Joining?.MayHaveKey = true;
         for (var i = 0; i < sent.Deletes; i++)
         {
@@ -238,7 +239,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         {
             if (_byKey.TryGetValue(item.Key, out var own) && (own == joined || own.Token == item.CreateRevision))
             {
-                (own.Token, own.SeenRevision) = (item.CreateRevision, revision);
+                own.Token = item.CreateRevision;
+                own.SeenRevision = revision;
             }
         }
 
@@ -286,7 +288,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
         else if (ticket == _first)
         {
-            (ticket.Token, ticket.MayHaveKey) = (0, false);
+            ticket.Token = 0;
+            ticket.MayHaveKey = false;
             _waiters.AddFirst(ticket.Node);
         }
 

@@ -38,7 +38,8 @@ internal sealed class KvorumReminderTable : IReminderTable, IDisposable
     /// </summary>
     public Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
-        var (from, to) = (PathOf(begin).Range.End, PathOf(end).Range.End);
+        var from = PathOf(begin).Range.End;
+        var to = PathOf(end).Range.End;
         return ScanAsync(
             begin < end ? [new(from, to)] : [new(from, _table.Range.End), new(_table.Prefix, to)], cancellationToken);
     }

@@ -17,8 +17,12 @@ public sealed record PemFile
 
     private readonly string _text;
 
-    private PemFile(string setting, string shownPath, string text) =>
-        (Setting, ShownPath, _text) = (setting, shownPath, text);
+    private PemFile(string setting, string shownPath, string text)
+    {
+        Setting = setting;
+        ShownPath = shownPath;
+        _text = text;
+    }
 
     internal string Setting { get; }
 

@@ -91,7 +91,8 @@ internal sealed class TestLink(int seed, int from, int to)
     {
         lock (_lock)
         {
-            var (loss, delay) = (_chance.NextDouble(), _chance.NextDouble());
+            var loss = _chance.NextDouble();
+            var delay = _chance.NextDouble();
             return loss < _faults.LossRate
                 ? null
                 : _faults.DelayMin + ((_faults.DelayMax - _faults.DelayMin) * delay);

@@ -24,7 +24,8 @@ internal sealed class TestNetwork : IAsyncDisposable
                 _links[from, index] = new TestLink(seed, from, index);
             }
 
-            var (name, to) = ($"n{index + 1}", index);
+            var name = $"n{index + 1}";
+            var to = index;
             _ids[index] = ServerIdentity.NodeId(Token, name);
             _nodes[index] = new KvorumTestNode(
                 index, name, Path.Combine(directory.FullName, name), new Uri($"http://127.0.0.1:{ports[index]}"),
