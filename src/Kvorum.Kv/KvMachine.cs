@@ -40,7 +40,7 @@ public sealed class KvMachine
     public KvMachine(IEngine engine, KvOptions options)
     {
         Invariant.Holds(
-            engine.Applied == LogIndex.Zero || engine.KeepsRecords, "Who keeps rows keeps what goes with them.");
+            engine.Applied == LogIndex.Zero || engine.KeepsRecords, "A persistent engine also persists records.");
         _engine = engine;
         _sessions = new SessionTable(options, _holders);
         _leases = new LeaseTable(options.LeasesMax, _holders);
@@ -340,7 +340,7 @@ public sealed class KvMachine
 
     private void LoadKept()
     {
-        var records = _records ?? throw new InvariantException("Who keeps rows keeps what goes with them.");
+        var records = _records ?? throw new InvariantException("A persistent engine also persists records.");
         _kv.Reset(_engine.Applied, _engine.Revision, _engine.CompactedRevision, records.Load());
         _kv.ClusterVersion = records.ClusterVersion;
         _kv.Auth.Load(records.LoadAuth());

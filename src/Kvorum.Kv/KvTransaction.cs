@@ -380,7 +380,7 @@ internal sealed partial class KvTransaction(
             return _history;
         }
 
-        Invariant.Holds(_writes == 0, "Half a command is never published.");
+        Invariant.Holds(_writes == 0, "A partly applied command is never published.");
         if (engine.Applied != _appliedBefore)
         {
             // Entries are committed before they are applied, so showing them to views early does no harm.

@@ -248,7 +248,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     public void Publish(LogIndex applied, long revision)
     {
         Invariant.Holds(IsLoading || revision >= _newest.State.Revision, "The published revision does not fall.");
-        Invariant.Holds(_compacted <= revision, "Only what has been written is compacted.");
+        Invariant.Holds(_compacted <= revision, "The compacted revision is at most the published one.");
         var isLoaded = IsLoading;
         if (isLoaded)
         {
@@ -401,7 +401,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         ReadOnlySpan<byte> key, Revision revision, bool isExtended = false, bool isDelete = false)
     {
         Invariant.Holds(
-            IsLoading || revision.Main > _newest.State.Revision, "What is staged lies above the published revision.");
+            IsLoading || revision.Main > _newest.State.Revision, "A staged revision is above the published one.");
         var before = Find(key);
         var place = _foundKey;
         _foundKey = null;

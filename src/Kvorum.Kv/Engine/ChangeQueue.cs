@@ -86,7 +86,7 @@ internal sealed class ChangeQueue(Arena arena)
     public void Move(in RowHead head, ulong from, ulong to)
     {
         var position = Find(new Revision(head.Main, head.Sub));
-        Invariant.Holds(position < _end && this[position] == from, "A queued row stands in the queue at its revision.");
+        Invariant.Holds(position < _end && this[position] == from, "A queued row is in the queue at its revision.");
         Volatile.Write(ref BlockOf(position).AsSpan()[(int)(position % EntriesPerBlock)], to);
     }
 

@@ -117,7 +117,7 @@ internal sealed partial class KeyTree
         while (true)
         {
             var node = _arena.Node(address);
-            Invariant.Holds(!IsLeaf(node[0]), "A separator that was not dropped stands in an inner node.");
+            Invariant.Holds(!IsLeaf(node[0]), "Every live separator is in an inner node.");
             var place = FindChild(node, node[0], key);
             if (place > 0 && node[SeparatorsAt + place] == from)
             {

@@ -106,7 +106,7 @@ public sealed class MemoryEngine : IDeltaEngine
             _held.Clear();
         }
 
-        Invariant.Holds(_stagedCompacted <= revision, "Only what has been written is compacted.");
+        Invariant.Holds(_stagedCompacted <= revision, "The compacted revision is at most the published one.");
         Enter(new Moment(_store, before.Epoch + 1, applied, revision, _stagedCompacted, _store.LiveKeys));
     }
 
@@ -176,7 +176,7 @@ public sealed class MemoryEngine : IDeltaEngine
     private void CheckStaged(long main)
     {
         var published = _newest.Store == _store ? _newest.Revision : 0;
-        Invariant.Holds(main > published, "What is staged lies above the published revision.");
+        Invariant.Holds(main > published, "A staged revision is above the published one.");
     }
 
     private void Enter(Moment moment)
