@@ -74,19 +74,19 @@ public sealed class KvMachine
     /// </summary>
     public ulong StateHash => _kv.Hash;
 
-    /// <summary>The <see cref="Kv.ClusterVersion"/> as of the last entry applied. Any thread.</summary>
+    /// <summary>The <see cref="Kv.ClusterVersion"/> as of the last entry applied. Thread-safe.</summary>
     public int ClusterVersion => _kv.ClusterVersion;
 
-    /// <summary>Users, roles and tokens as of the last entry applied, never older than a view. Any thread.</summary>
+    /// <summary>Users, roles and tokens as of the last entry applied, never older than a view. Thread-safe.</summary>
     public AuthState Auth => _kv.Auth.State;
 
     /// <summary>Keys put and deleted by the entries that this instance applied; not part of the state.</summary>
     public (long Put, long Deleted) KeysChanged => (_kv.KeysPut, _kv.KeysDeleted);
 
-    /// <summary>The migration into this store, finished or not, as of the last entry applied. Any thread.</summary>
+    /// <summary>The migration into this store, finished or not, as of the last entry applied. Thread-safe.</summary>
     public Migration? Migration => _kv.Migration;
 
-    /// <summary>The quotas and their use as of the last entry applied. Any thread.</summary>
+    /// <summary>The quotas and their usage as of the last entry applied. Thread-safe.</summary>
     public QuotaState Quotas => _kv.Quotas.State;
 
     /// <summary>
@@ -94,17 +94,17 @@ public sealed class KvMachine
     /// </summary>
     public IReadOnlyList<Holder> Holders => _holders.All;
 
-    /// <summary>The user who sent the last entry, if any. On the applying thread.</summary>
+    /// <summary>The user who sent the last entry, if any. Use it only on the applying thread.</summary>
     public string? LastUser => _kv.User?.Name;
 
     public int SessionCount => _sessions.Count;
 
     public int LeaseCount => _leases.Count;
 
-    /// <summary>Approximate memory of the leases and their lists of keys. Any thread.</summary>
+    /// <summary>Approximate memory of the leases and their lists of keys. Thread-safe.</summary>
     public long LeaseBytes => _leases.Bytes;
 
-    /// <summary>Approximate memory of the client sessions and their results. Any thread.</summary>
+    /// <summary>Approximate memory of the client sessions and their results. Thread-safe.</summary>
     public long SessionBytes => _sessions.Bytes;
 
     /// <summary>
@@ -134,11 +134,12 @@ public sealed class KvMachine
     /// </summary>
     public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
-    /// <summary>Whether the result of a session's command is recorded. On the applying thread.</summary>
+    /// <summary>Whether the result of a session's command is recorded. Use it only on the applying thread.</summary>
     public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
 
     /// <summary>
-    /// Whether a stamp opens a new session or exceeds its session's highest sequence number. On the applying thread.
+    /// Whether a stamp opens a new session or exceeds its session's highest sequence number. Use it only on the
+    /// applying thread.
     /// </summary>
     public bool IsNew(SessionStamp stamp) =>
         _sessions.SlotOf(stamp.Client) is { } slot ? _sessions.At(slot).Highest < stamp.Sequence : stamp.Sequence == 1;
@@ -168,15 +169,19 @@ public sealed class KvMachine
         set => _kv.Written = value;
     }
 
-    /// <summary>A lease as of the last entry applied; null when there is none. On the applying thread.</summary>
+    /// <summary>
+    /// A lease as of the last entry applied; null when there is none. Use it only on the applying thread.
+    /// </summary>
     public LeaseView? FindLease(long id, bool withKeys) => _leases.Find(id) is { } lease
         ? ViewOf(lease, withKeys ? [.. lease.Keys] : [])
         : null;
 
-    /// <summary>The ids of all leases, in ascending order. On the applying thread.</summary>
+    /// <summary>The ids of all leases, in ascending order. Use it only on the applying thread.</summary>
     public IReadOnlyList<long> LeaseIds() => [.. _leases.All.Select(lease => lease.Id)];
 
-    /// <summary>The ids of a user's leases in ascending order, up to the limit. On the applying thread.</summary>
+    /// <summary>
+    /// The ids of a user's leases in ascending order, up to the limit. Use it only on the applying thread.
+    /// </summary>
     public IReadOnlyList<long> LeaseIdsOf(string user, int limit) =>
         [.. _holders.Find(user)?.LeaseIds?.Take(limit) ?? []];
 
@@ -203,7 +208,7 @@ public sealed class KvMachine
         return refusal;
     }
 
-    /// <summary>Whether a user may read every key of every lease. On the applying thread.</summary>
+    /// <summary>Whether a user may read every key of every lease. Use it only on the applying thread.</summary>
     public bool AreLeasedKeysReadable(AuthUser user) =>
         user.IsRoot || _leases.All.All(lease => user.ReadableKeys.Covers(lease.Keys));
 

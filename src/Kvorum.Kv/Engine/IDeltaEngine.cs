@@ -16,10 +16,10 @@ public interface IDeltaEngine : IEngine
     /// </summary>
     int ListBytesPerDelta => ListBytesPerDeltaDefault;
 
-    /// <summary>As <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>
+    /// <summary>Like <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>
     void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 
-    /// <summary>As <see cref="IEngine.Load"/>, for a delta to the row loaded last.</summary>
+    /// <summary>Like <see cref="IEngine.Load"/>, for a delta to the row loaded last.</summary>
     void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 }
 

@@ -29,10 +29,10 @@ public interface IEngine : IDisposable
     /// <summary>Approximate bytes held, rows and structure, in memory or on disk.</summary>
     long BytesUsed { get; }
 
-    /// <summary>The part of <see cref="BytesUsed"/> that is data and history, not waste. Any thread.</summary>
+    /// <summary>The part of <see cref="BytesUsed"/> that is data and history, not waste. Thread-safe.</summary>
     long DataBytes => BytesUsed;
 
-    /// <summary>The part of <see cref="DataBytes"/> that compaction can free; 0 if unknown. Any thread.</summary>
+    /// <summary>The part of <see cref="DataBytes"/> that compaction can free; 0 if unknown. Thread-safe.</summary>
     long HistoryBytes => 0;
 
     /// <summary>
@@ -42,7 +42,9 @@ public interface IEngine : IDisposable
     /// </summary>
     long FindCompaction(long bytes) => 0;
 
-    /// <summary>Above this <see cref="BytesUsed"/>, maintenance works harder to keep waste small. Any thread.</summary>
+    /// <summary>
+    /// Above this <see cref="BytesUsed"/>, maintenance works harder to keep waste small. Thread-safe.
+    /// </summary>
     void LimitWaste(long bytesUsed)
     {
     }
@@ -154,7 +156,7 @@ public interface IEngine : IDisposable
     {
     }
 
-    /// <summary>Reads the records of a table by rising id, staged ones included.</summary>
+    /// <summary>Reads the records of a table by ascending id, staged ones included.</summary>
     void ScanRecords(RecordTable table, RecordRead read)
     {
     }
@@ -220,27 +222,27 @@ public interface IEngineView : IDisposable
     /// <summary>The number of rows that <see cref="Scan"/> would visit.</summary>
     long Count(in KeyRange range, long atRevision) => KeyCounter.Scan(this, range, atRevision);
 
-    /// <summary>As <see cref="Scan"/>, from the last key to the first.</summary>
+    /// <summary>Like <see cref="Scan"/>, from the last key to the first.</summary>
     /// <returns>False, with nothing visited, if the engine cannot do it.</returns>
     bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => false;
 
     /// <summary>
-    /// Visits every stored row with a revision up to the view's, by key, then rising revision, tombstones included (for
-    /// snapshots).
+    /// Visits every stored row with a revision up to the view's, by key, then ascending revision, tombstones included
+    /// (for snapshots).
     /// </summary>
     void ScanAll<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
     /// <summary>
     /// Visits every stored row of a range with a revision from <paramref name="fromRevision"/> up to the view's, by
-    /// key, then rising revision, tombstones included (for watchers that catch up).
+    /// key, then ascending revision, tombstones included (for watchers that catch up).
     /// </summary>
     /// <param name="fromRevision">At least the compacted revision, or rows are missing.</param>
     void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
-    /// <summary>As <see cref="ScanHistory"/>, but gives up once it has examined too many rows.</summary>
+    /// <summary>Like <see cref="ScanHistory"/>, but gives up once it has examined too many rows.</summary>
     /// <param name="steps">The number of rows that the scan may examine. It is reduced by the number examined.</param>
     /// <returns>False if it gave up.</returns>
     bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
@@ -250,7 +252,7 @@ public interface IEngineView : IDisposable
         return true;
     }
 
-    /// <summary>Visits the rows of <see cref="ScanHistory"/> by rising revision.</summary>
+    /// <summary>Visits the rows of <see cref="ScanHistory"/> by ascending revision.</summary>
     /// <param name="skipsMax">The scan stops after skipping this many changes of keys outside the range.</param>
     /// <returns>
     /// The last revision of which every row was visited. Null, with nothing visited, if the engine has no index of the

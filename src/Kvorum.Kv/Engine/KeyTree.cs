@@ -40,7 +40,7 @@ internal sealed partial class KeyTree
         arena.Node(_root)[0] = HeaderOf(0, 0, isLeaf: true);
     }
 
-    /// <summary>The newest row of a key, 0 when the tree does not hold the key. Any thread.</summary>
+    /// <summary>The newest row of a key, 0 when the tree does not hold the key. Thread-safe.</summary>
     public ulong Find(ReadOnlySpan<byte> key)
     {
         using var search = _arena.Nodes.BeginSearch();
@@ -59,7 +59,7 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>The newest row of the last key before the end of a range, 0 when there is none. Any thread.</summary>
+    /// <summary>The newest row of the last key before the end of a range, 0 when there is none. Thread-safe.</summary>
     public ulong FindBeforeEnd(in KeyRange range)
     {
         using var search = _arena.Nodes.BeginSearch();

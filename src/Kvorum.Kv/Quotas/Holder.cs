@@ -20,7 +20,9 @@ public sealed class Holder
     /// <summary>Approximate memory of the sessions and their results.</summary>
     public long SessionBytes { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>The ids of the user's leases; null for the anonymous holder. On the applying thread.</summary>
+    /// <summary>
+    /// The ids of the user's leases; null for the anonymous holder. Use it only on the applying thread.
+    /// </summary>
     internal SortedSet<long>? LeaseIds => Name.Length == 0 ? null : field ??= [];
 
     /// <summary>The session table's slot of this user's least recently used session; -1 for none.</summary>

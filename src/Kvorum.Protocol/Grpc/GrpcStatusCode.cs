@@ -1,6 +1,6 @@
 namespace Kvorum.Protocol.Grpc;
 
-/// <summary>How a gRPC call ended (gRPC, "Status codes and their use in gRPC").</summary>
+/// <summary>How a gRPC call ended (gRPC, "Status codes and their usage in gRPC").</summary>
 public enum GrpcStatusCode
 {
     Ok = 0,

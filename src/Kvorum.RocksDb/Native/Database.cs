@@ -104,7 +104,7 @@ internal sealed unsafe class Database
         Check(error);
     }
 
-    /// <summary>Flushes, and merges every file into the last level. Any thread.</summary>
+    /// <summary>Flushes, and merges every file into the last level. Thread-safe.</summary>
     public void MergeAll()
     {
         // Force a rewrite. Otherwise a file that overlaps no other would move to the last level with its deletion
