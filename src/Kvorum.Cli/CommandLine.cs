@@ -96,7 +96,8 @@ internal static class CommandLine
             return ExitCode.Usage;
         }
 
-        var (root, typed) = (Root(), args);
+        var root = Root();
+        var typed = args;
         if (isNamedEtcd || !CommandPath.FollowsFlags(root, args))
         {
             args = EtcdCommandLine.Translate(args, isNamedEtcd, Environment.GetEnvironmentVariable);
@@ -156,7 +157,8 @@ internal static class CommandLine
         var command = new Command("help", "Show the commands, or the options and examples of one.") { names };
         command.SetAction(parsed =>
         {
-            var (root, words) = (parsed.RootCommandResult.Command, parsed.GetValue(names) ?? []);
+            var root = parsed.RootCommandResult.Command;
+            var words = parsed.GetValue(names) ?? [];
             _ = words.Index().Aggregate(root, (parent, word) => parent.Child(word.Item)
                 ?? throw new UsageException(CommandSuggestion.Unknown(parent, words[word.Index..])));
             return root.Parse([.. words, "--help"]).Invoke();

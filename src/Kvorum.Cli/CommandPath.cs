@@ -31,7 +31,8 @@ internal static class CommandPath
         List<string> path = [], options = [], help = [];
 
         // Like the parser, accept the program's own name, as in 'docker run IMAGE kvorum status'.
-        var (command, at) = (root, args is [var first, ..] && Path.GetFileName(first) == root.Name ? 1 : 0);
+        var command = root;
+        var at = args is [var first, ..] && Path.GetFileName(first) == root.Name ? 1 : 0;
         for (; at < args.Length && command.Subcommands.Count > 0; at++)
         {
             var word = args[at] is "-o" or ['-', 'o', '=', ..] ? $"--output{args[at][2..]}" : args[at];

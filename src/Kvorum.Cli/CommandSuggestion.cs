@@ -102,7 +102,8 @@ internal static class CommandSuggestion
 
     private static string[] Meant(Command parent, string[] words)
     {
-        var (word, isRoot) = (words[0], parent is RootCommand);
+        var word = words[0];
+        var isRoot = parent is RootCommand;
         string[] names = [.. Help.ChildrenOf(parent).Select(child => child.Name)];
         IEnumerable<string>[] bestFirst =
         [

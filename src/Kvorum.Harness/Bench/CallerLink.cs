@@ -79,7 +79,8 @@ internal sealed class CallerLink : GrpcLink
         {
             if (!_paths.TryGetValue(call.Path, out var path))
             {
-                _paths[call.Path] = path = new GrpcPath(call.Path);
+                path = new GrpcPath(call.Path);
+                _paths[call.Path] = path;
             }
 
             Begin(caller, path, request, isLast: true);

@@ -28,7 +28,8 @@ internal sealed class EtcdCaller(
     {
         var isNext = stage.TryNext(ref _chance, out var key, out var isPut);
         var which = isPut ? calls.Length - 1 : 0;
-        (_call, request) = (calls[which], _requests[which]);
+        _call = calls[which];
+        request = _requests[which];
         call = _call;
         if (isNext)
         {

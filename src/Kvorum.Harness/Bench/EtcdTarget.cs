@@ -61,7 +61,8 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
             // Callers i, i + connections, i + 2 · connections, …
             var first = i;
             var count = ((clients - first - 1) / connections) + 1;
-            var tally = tallies[i] = new Tally();
+            var tally = new Tally();
+            tallies[i] = tally;
             threads[i] = Task.Factory.StartNew(
                 () => Run(
                     _entrances[first % _entrances.Length],

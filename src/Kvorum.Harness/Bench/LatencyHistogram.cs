@@ -42,7 +42,8 @@ internal sealed class LatencyHistogram
     public TimeSpan Quantile(double share)
     {
         var rank = (long)Math.Ceiling(share * Count);
-        for (var (i, seen) = (0, 0L); i < _counts.Length; i++)
+        var seen = 0L;
+        for (var i = 0; i < _counts.Length; i++)
         {
             seen += _counts[i];
             if (seen >= rank && seen > 0)

@@ -27,7 +27,8 @@ internal sealed class Stage(BenchSettings settings)
     /// <returns>False if the caller must stop.</returns>
     public bool TryNext(ref Chance chance, out int key, out bool isPut)
     {
-        (key, isPut) = (0, false);
+        key = 0;
+        isPut = false;
         if (_isOver)
         {
             return false;

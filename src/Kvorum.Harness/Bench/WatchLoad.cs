@@ -74,7 +74,8 @@ internal sealed class WatchLoad(
         var path = new GrpcPath("/etcdserverpb.KV/Put");
         for (var number = 0; !stage.IsOver; number++)
         {
-            if (WaitForAll() is > 0 and var deaf)
+            var deaf = WaitForAll();
+            if (deaf > 0)
             {
                 _tallies[^1].RecordFailure($"event not received within {HearingMax.TotalSeconds} s", deaf);
             }

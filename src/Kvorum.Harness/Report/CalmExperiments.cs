@@ -43,7 +43,8 @@ internal static class CalmExperiments
 
     public static async Task WritesRaiseTheLogAsync(Trial trial)
     {
-        var (key, node) = ($"{trial.Prefix}pets", trial.Nodes[0]);
+        var key = $"{trial.Prefix}pets";
+        var node = trial.Nodes[0];
         await ExpectRiseAsync(
             trial, 1, $"PUT [\"cat\"] on {node}", () => trial.Cluster.PutAsync(node, key, "cat", trial.Cancel))
             .ConfigureAwait(false);
@@ -76,7 +77,8 @@ internal static class CalmExperiments
     public static async Task ReadsAreNeverOlderAsync(Trial trial)
     {
         await trial.LeaderAsync().ConfigureAwait(false);
-        var (key, writer) = ($"{trial.Prefix}number", trial.Nodes[0]);
+        var key = $"{trial.Prefix}number";
+        var writer = trial.Nodes[0];
         var acknowledged = 0;
         using var over = new CancellationTokenSource();
         trial.Did($"A client writes 1, 2, 3, … to {writer} while others read from the remaining nodes.");
@@ -109,7 +111,8 @@ internal static class CalmExperiments
 
         async Task<(int Count, string? Older)> ReadAsync(string node)
         {
-            var (count, older) = (0, (string?)null);
+            var count = 0;
+            string? older = null;
             while (!over.IsCancellationRequested)
             {
                 var before = Volatile.Read(ref acknowledged);

@@ -28,8 +28,8 @@ internal static class History
             trial.Expect(expectation.Expected, expectation.Seen, expectation.IsMet);
         }
 
-        var (acknowledged, refused) = (
-            ItemsOf(writer.Writes, WriteOutcome.Acknowledged), ItemsOf(writer.Writes, WriteOutcome.Refused));
+        var acknowledged = ItemsOf(writer.Writes, WriteOutcome.Acknowledged);
+        var refused = ItemsOf(writer.Writes, WriteOutcome.Refused);
         var unknown = ItemsOf(writer.Writes, WriteOutcome.Unknown);
         var effective = found.Values.First().Count(unknown.Contains);
         trial.Figure(
@@ -52,7 +52,8 @@ internal static class History
             different.Length == 0);
 
         var acknowledged = ItemsOf(writes, WriteOutcome.Acknowledged);
-        var (missing, twice) = (new List<string>(), new List<string>());
+        var missing = new List<string>();
+        var twice = new List<string>();
         foreach (var (node, items) in found)
         {
             var times = items.CountBy(item => item).ToDictionary(StringComparer.Ordinal);

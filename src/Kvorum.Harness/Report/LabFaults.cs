@@ -41,7 +41,8 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
 
         // If the partition request got no response, its id is unknown, so heal all faults.
         await (_partition is { } id ? _lab.EndAsync(id, cancel) : _lab.HealAsync(cancel)).ConfigureAwait(false);
-        (_isSplit, _partition) = (false, null);
+        _isSplit = false;
+        _partition = null;
     }
 
     public Task StopAsync(IReadOnlyList<string> nodes, CancellationToken cancel) => DoAsync(nodes, "stop", cancel);

@@ -80,7 +80,8 @@ internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) 
         var start = OperatingSystem.IsWindows()
             ? new ProcessStartInfo("cmd.exe", $"/d /s /c \"{script} \"{string.Join("\" \"", arguments)}\"\"")
             : new ProcessStartInfo("/bin/sh", ["-c", $"{script} \"$@\"", "sh", .. arguments]);
-        (start.RedirectStandardOutput, start.RedirectStandardError) = (true, true);
+        start.RedirectStandardOutput = true;
+        start.RedirectStandardError = true;
         using var process = Process.Start(start) ?? throw new InvalidOperationException("The shell did not start.");
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limited.CancelAfter(ScriptMax);

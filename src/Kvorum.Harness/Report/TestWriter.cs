@@ -32,7 +32,11 @@ internal sealed class TestWriter
 
     private TestWriter(TestCluster cluster, Stopwatch clock, string prefix, bool keepsTrying, CancellationToken cancel)
     {
-        (_cluster, _clock, _prefix, _keepsTrying, _cancel) = (cluster, clock, prefix, keepsTrying, cancel);
+        _cluster = cluster;
+        _clock = clock;
+        _prefix = prefix;
+        _keepsTrying = keepsTrying;
+        _cancel = cancel;
     }
 
     /// <summary>The finished writes, in order of completion.</summary>
@@ -112,7 +116,8 @@ internal sealed class TestWriter
     /// <param name="stop">Stops further retries. The attempt in flight still completes.</param>
     private async Task WriteAsync(string node, string item, CancellationToken stop)
     {
-        var (key, begun) = (KeyOf(node), _clock.Elapsed);
+        var key = KeyOf(node);
+        var begun = _clock.Elapsed;
         var idempotencyKey = _keepsTrying ? $"{key}-{item}" : null;
         var place = _cluster.Names.ToList().IndexOf(node);
         var mayBeApplied = false;

@@ -86,7 +86,8 @@ internal sealed class Timeline
     {
         foreach (var split in _result.Splits)
         {
-            var (from, to) = (X(split.From), X(split.To ?? _result.Lasted));
+            var from = X(split.From);
+            var to = X(split.To ?? _result.Lasted);
             AddBox("split", from, Top - 8, to - from, _bottom - Top + 8);
             _svg.AppendLine("/>");
             Add($"""<path class="splitline" d="M{from:0.#} {Top - 8}V{_bottom}M{to:0.#} {Top - 8}V{_bottom}"/>""");
@@ -112,7 +113,8 @@ internal sealed class Timeline
         AddText(10, y + 13, "name", node);
         foreach (var span in spans)
         {
-            var (from, to) = (X(span.From), X(span.To));
+            var from = X(span.From);
+            var to = X(span.To);
             AddBox(span.Role, from, y, Math.Max(1, to - from), BarHeight);
             _svg.AppendLine($" rx=\"2\"><title>{Escaped(TitleOf(node, span))}</title></rect>");
             var words = WordsOf(span).FirstOrDefault(words => words.Length * LetterWidth < to - from - 6);

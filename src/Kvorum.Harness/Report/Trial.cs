@@ -44,7 +44,10 @@ internal sealed class Trial : IAsyncDisposable
     /// <param name="prefix">The prefix of all keys that the experiment writes.</param>
     public Trial(TestCluster cluster, IFaultDriver faults, string prefix, CancellationToken cancel)
     {
-        (Cluster, _faults, Prefix, Cancel) = (cluster, faults, prefix, cancel);
+        Cluster = cluster;
+        _faults = faults;
+        Prefix = prefix;
+        Cancel = cancel;
         Watch = new NodeWatch(cluster, _clock);
     }
 

@@ -65,7 +65,8 @@ internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, strin
         var shrinker = new Shrinker(run, IsOver, workers: isForMuseum ? 1 : workers);
         var small = shrinker.Shrink(failure);
         var seconds = clock.Elapsed.TotalSeconds;
-        var (faults, operations) = (small.Plan.Faults.Count, small.Plan.Operations.Count);
+        var faults = small.Plan.Faults.Count;
+        var operations = small.Plan.Operations.Count;
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"{mutant.Number,3}  {failing,6} {rule,-20} {$"{plan.Faults.Count} → {faults}",-12} "

@@ -90,7 +90,9 @@ internal static class SimCommand
         if (parsed.GetValue(Scenario) is { } scenario)
         {
             var read = OnChosenDisk(parsed, SimScenarios.Read(scenario));
-            (seed, plan, count) = (read.Seed, _ => read, 1);
+            seed = read.Seed;
+            plan = _ => read;
+            count = 1;
         }
 
         var investigation = new Investigation(

@@ -80,7 +80,8 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
         var view = await ClusterView.AskAsync(
             cluster.Client, [.. cluster.Nodes.Select(node => node.ClientUrl)], ResponseMax, cancel);
         NodeLook[] now = [.. view.Nodes.Select(node => new NodeLook(node, null, null))];
-        (_findings, _before) = (Diagnosis.Of(Checkup.Of(_before, now, view.Membership, 0)), now);
+        _findings = Diagnosis.Of(Checkup.Of(_before, now, view.Membership, 0));
+        _before = now;
         return view;
     }
 }

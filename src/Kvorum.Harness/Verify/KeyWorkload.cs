@@ -57,8 +57,14 @@ internal sealed class KeyWorkload(
         return [.. clients.Select(async (client, id) =>
         {
             var own = new Random(random.Next());
-            while (!finish.IsCancellationRequested && Interlocked.Increment(ref _started) is <= OperationsMax and var n)
+            while (!finish.IsCancellationRequested)
             {
+                var n = Interlocked.Increment(ref _started);
+                if (n > OperationsMax)
+                {
+                    break;
+                }
+
                 var pause = Task.Delay(TimeSpan.FromSeconds(own.NextDouble() * 2 * clients.Length / rate), finish);
                 var isRest = client.Node is not null && own.Next(2) == 0;
                 await RunAsync(id, client.Node, isRest, Generate(own, n, client.Writes, isRest), cancel);
@@ -67,20 +73,25 @@ internal sealed class KeyWorkload(
         })];
     }
 
+    private static bool TryReserve(ref int used, int max) => Interlocked.Increment(ref used) <= max;
+
     private Step[] Generate(Random random, int number, bool writes, bool isRest)
     {
-        var (register, side) = (random.Next(Registers), random.Next(2));
-        var (key, other) = ($"{prefix}k{register}", $"{prefix}k{(register + 1) % Registers}");
+        var register = random.Next(Registers);
+        var side = random.Next(2);
+        var key = $"{prefix}k{register}";
+        var other = $"{prefix}k{(register + 1) % Registers}";
         var lists = $"{prefix}list{number / OperationsPerList}-";
-        var (list, otherList) = (lists + side, lists + (1 - side));
-        if (HasLargeValues && random.Next(4) == 0 && Interlocked.Increment(ref _largeValues) <= LargeValuesMax)
+        var list = lists + side;
+        var otherList = lists + (1 - side);
+        if (HasLargeValues && random.Next(4) == 0 && TryReserve(ref _largeValues, LargeValuesMax))
         {
             const int Min = WatchEvent.VerbatimBytesMax;
             var size = hasAllSizes ? SizeScale.Draw(random, Min, LargeBytesMax) : random.Next(Min, LargeBytesMax);
             return Sized("large", size);
         }
 
-        if (hasAllSizes && random.Next(10) == 0 && Interlocked.Increment(ref _sizedValues) <= SizedValuesMax)
+        if (hasAllSizes && random.Next(10) == 0 && TryReserve(ref _sizedValues, SizedValuesMax))
         {
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }

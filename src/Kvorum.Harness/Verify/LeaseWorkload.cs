@@ -74,7 +74,8 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
         validFrom = await client.RenewLeaseAsync(id, null, cancel) is null ? validFrom : sent;
         await Eventually.GetAsync(
             $"{key} to expire", () => client.GetAsync(key, null, cancel), cancel, item => item is null);
-        if (statistics.Elapsed - validFrom is var lifetime && lifetime < ShortTtl)
+        var lifetime = statistics.Elapsed - validFrom;
+        if (lifetime < ShortTtl)
         {
             throw new AnomalyException(
                 "lease", $"{key} expired after {lifetime.TotalSeconds:F2} s of its {ShortTtl.TotalSeconds} s TTL.");

@@ -28,7 +28,8 @@ internal sealed class ReplicaCheck(ProcessCluster cluster)
         {
             await Eventually.TrueAsync($"{log.Name} to reach {revision}", () => log.Revision >= revision, cancel);
             var events = log.Take(revision);
-            RequireEqual("watch", log.Name, events, first ??= events);
+            first ??= events;
+            RequireEqual("watch", log.Name, events, first);
         }
 
         return first ?? [];

@@ -83,7 +83,9 @@ internal sealed class RunStatistics
                 Latency.Add("p99", now, _latencies.Quantile(0.99).TotalMilliseconds);
             }
 
-            (_latencies, _failures, _lastSample) = (new(), 0, now);
+            _latencies = new();
+            _failures = 0;
+            _lastSample = now;
         }
 
         foreach (var node in nodes.Where(node => node.IsRunning))

@@ -90,7 +90,8 @@ internal sealed class VerifyClusterCommand : Command
         string name, long min, long max, string description, Numbers.Reader? read = null)
     {
         var option = Numbers.Option(name, min, max, read);
-        (option.Description, option.HelpName) = (description, "N");
+        option.Description = description;
+        option.HelpName = "N";
         return option;
     }
 
@@ -120,7 +121,8 @@ internal sealed class VerifyClusterCommand : Command
         var unknown = faults.Except([.. FaultSchedule.Faults, FaultSchedule.None]).FirstOrDefault();
         Require(unknown is null, _faults, $"{string.Join(", ", FaultSchedule.Faults)} or none", unknown);
 
-        var (rate, interval) = ((int)(parsed.GetValue(_rate) ?? 200), parsed.GetValue(_interval) ?? 1);
+        var rate = (int)(parsed.GetValue(_rate) ?? 200);
+        var interval = parsed.GetValue(_interval) ?? 1;
         var intervalMax = KeyWorkload.OperationsMax / 2 / rate;
         Require(interval <= intervalMax, _interval, $"at most {intervalMax} at a rate of {rate}", interval);
 

@@ -80,7 +80,8 @@ internal sealed class VerifyRun(
         await _leases.KeepLongLockAsync(statistics.Elapsed);
         foreach (var fault in FaultSchedule.Of(settings, () => statistics.Elapsed))
         {
-            var (number, start) = (statistics.Rounds.Count + 1, statistics.Elapsed);
+            var number = statistics.Rounds.Count + 1;
+            var start = statistics.Elapsed;
             _workload = new KeyWorkload(cluster, statistics, PrefixOf(number), settings.Rate, HasAllSizes);
             await InjectUnderLoadAsync(fault, _workload);
             var result = await CheckAsync(number, _workload);

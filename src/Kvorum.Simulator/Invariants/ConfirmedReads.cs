@@ -54,7 +54,8 @@ internal sealed class ConfirmedReads
                 _replies[reply.From.Value] = Math.Max(
                     _replies.GetValueOrDefault(reply.From.Value), reply.ReadRound);
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 

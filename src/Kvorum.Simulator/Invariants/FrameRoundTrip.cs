@@ -13,7 +13,9 @@ internal sealed class FrameRoundTrip
 
     public string? Sent(int from, Message message, ReadOnlySpan<byte> frame)
     {
-        if (_frames++ % Every != 0)
+        var isSampled = _frames % Every == 0;
+        _frames++;
+        if (!isSampled)
         {
             return null;
         }

@@ -43,10 +43,12 @@ internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
     {
         if (!_streaks.TryGetValue((node, learner.Node), out var streak) || streak.Term != raft.Term)
         {
-            _streaks[(node, learner.Node)] = streak = (raft.Term, []);
+            streak = (raft.Term, []);
+            _streaks[(node, learner.Node)] = streak;
         }
 
-        var (ends, lagTicksMax) = (streak.Ends, settings.ElectionTicks / 2);
+        var ends = streak.Ends;
+        var lagTicksMax = settings.ElectionTicks / 2;
         ends.Add(raft.LastEntry.Index);
         if (ends.Count > lagTicksMax && learner.Match < ends[^(lagTicksMax + 1)])
         {

@@ -126,7 +126,8 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         var life = seconds * 1_000_000 / settings.TickMicroseconds;
         var due = Math.Max(time.HeardAt(expire.Id) + life, time.LeadsSince) + (2 * settings.ElectionTicks);
         due = time.GapEnd is { } gapEnd ? Math.Max(due, gapEnd + life + (2 * settings.ElectionTicks)) : due;
-        if (time.Outage is var outage && outage.Ticks > life + (2 * settings.ElectionTicks) && expire.Term == time.Term
+        var outage = time.Outage;
+        if (outage.Ticks > life + (2 * settings.ElectionTicks) && expire.Term == time.Term
             && time.HeardAt(expire.Id) > outage.GapEndBefore && !_checkpointed.Contains(expire.Id)
             && time.GapEnd == outage.End && time.Now < outage.End + life && Now < outage.EndTime + (seconds * 400_000))
         {
@@ -197,13 +198,23 @@ internal sealed class LeaseEnds(SimSettings settings) : WorldObserver
         public void Tick(ulong term, LogIndex commit, LogIndex applied)
         {
             Now++;
-            (_awaited, StallTicks) = applied >= _awaited ? (commit, 0) : (_awaited, StallTicks + 1);
+            if (applied >= _awaited)
+            {
+                _awaited = commit;
+                StallTicks = 0;
+            }
+            else
+            {
+                StallTicks++;
+            }
+
             Lead(term);
         }
 
         public void Served(long time, SimSettings settings)
         {
-            var (ticks, lasted) = (Now - (_served?.Tick ?? 0), time - (_served?.Time ?? time));
+            var ticks = Now - (_served?.Tick ?? 0);
+            var lasted = time - (_served?.Time ?? time);
             if (ticks >= settings.ElectionTicks || lasted >= settings.ElectionTicks * settings.TickMicroseconds / 2
                 || _served?.Time < GapUntil)
             {

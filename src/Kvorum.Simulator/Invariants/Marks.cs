@@ -113,21 +113,42 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
     {
         switch (input)
         {
-            case Receive { Message: var message }: MarkMessage(raft, message); break;
-            case SnapshotTaken: _counts.Add("snapshot.taken"); break;
-            case SnapshotInstalled: _counts.Add("snapshot.installed"); break;
-            case Fetched { Entries.Length: 0 }: _counts.Add("fetch.found.nothing"); break;
-            case Fetched: _counts.Add("fetch.from.disk"); break;
-            case ChunkRead { Data.Length: 0 }: _counts.Add("snapshot.gone.while.sent"); break;
-            case ChunkWritten { NextOffset: 0 }: _counts.Add("snapshot.chunk.from.start"); break;
+            case Receive { Message: var message }:
+                MarkMessage(raft, message);
+                break;
+            case SnapshotTaken:
+                _counts.Add("snapshot.taken");
+                break;
+            case SnapshotInstalled:
+                _counts.Add("snapshot.installed");
+                break;
+            case Fetched { Entries.Length: 0 }:
+                _counts.Add("fetch.found.nothing");
+                break;
+            case Fetched:
+                _counts.Add("fetch.from.disk");
+                break;
+            case ChunkRead { Data.Length: 0 }:
+                _counts.Add("snapshot.gone.while.sent");
+                break;
+            case ChunkWritten { NextOffset: 0 }:
+                _counts.Add("snapshot.chunk.from.start");
+                break;
             case ConnectionLost lost:
                 MarkIf(raft.Leader == lost.Peer, "connection.to.leader.lost");
                 MarkIf(raft.Role is Role.Leader, "connection.of.leader.lost");
                 break;
-            case Standing { MayVote: false }: _counts.Add("standing.lost"); break;
-            case TransferLeadership: MarkIf(raft.Role is Role.Leader, "transfer.asked"); break;
-            case ReadBarrier: MarkIf(raft.Role is Role.Leader, "read.at.leader"); break;
-            default: break;
+            case Standing { MayVote: false }:
+                _counts.Add("standing.lost");
+                break;
+            case TransferLeadership:
+                MarkIf(raft.Role is Role.Leader, "transfer.asked");
+                break;
+            case ReadBarrier:
+                MarkIf(raft.Role is Role.Leader, "read.at.leader");
+                break;
+            default:
+                break;
         }
     }
 
@@ -136,7 +157,9 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
         MarkIf(message.Term < raft.Term, "message.of.older.term");
         switch (message)
         {
-            case AppendReply { Accepted: false }: _counts.Add("append.refused"); break;
+            case AppendReply { Accepted: false }:
+                _counts.Add("append.refused");
+                break;
             case AppendReply { Accepted: true }:
                 MarkIf(raft.Role is not Role.Leader, "append.reply.late");
                 break;
@@ -144,12 +167,23 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
                 MarkIf(append.Entries.Length > 1, "append.batch");
                 MarkIf(append.Entries.Length > 0 && append.Previous.Index < raft.CommitIndex, "append.of.committed");
                 break;
-            case InstallSnapshot install: MarkIf(install.Offset > 0, "snapshot.in.chunks"); break;
-            case RequestVote { IsTransfer: true }: _counts.Add("vote.for.transfer"); break;
-            case RequestVote { LostLeader: not null }: _counts.Add("prevote.hurried"); break;
-            case VoteReply { Granted: false, IsPreVote: true }: _counts.Add("prevote.refused"); break;
-            case VoteReply { Granted: false }: _counts.Add("vote.refused"); break;
-            default: break;
+            case InstallSnapshot install:
+                MarkIf(install.Offset > 0, "snapshot.in.chunks");
+                break;
+            case RequestVote { IsTransfer: true }:
+                _counts.Add("vote.for.transfer");
+                break;
+            case RequestVote { LostLeader: not null }:
+                _counts.Add("prevote.hurried");
+                break;
+            case VoteReply { Granted: false, IsPreVote: true }:
+                _counts.Add("prevote.refused");
+                break;
+            case VoteReply { Granted: false }:
+                _counts.Add("vote.refused");
+                break;
+            default:
+                break;
         }
     }
 
@@ -159,9 +193,14 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
         MarkIf(effects.Apply.Count > 1, "commit.of.several");
         switch (effects.Proposed?.Result)
         {
-            case ProposeResult.Forwarded: _counts.Add("propose.forwarded"); break;
-            case ProposeResult.Refused: _counts.Add("propose.refused"); break;
-            default: break;
+            case ProposeResult.Forwarded:
+                _counts.Add("propose.forwarded");
+                break;
+            case ProposeResult.Refused:
+                _counts.Add("propose.refused");
+                break;
+            default:
+                break;
         }
 
         for (var i = 0; i < effects.Forwarded.Count; i++)
@@ -185,16 +224,35 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
     {
         switch (raftEvent)
         {
-            case RoleChanged { Role: Role.Leader }: _counts.Add("leader.elected"); break;
-            case CampaignStarted { IsPreVote: true }: _counts.Add("prevote.started"); break;
-            case CampaignStarted: _counts.Add("campaign.started"); break;
-            case QuorumLost: _counts.Add("leader.lost.quorum"); break;
-            case TailReplaced: _counts.Add("follower.truncates.conflict"); break;
-            case RemovedFromCluster: _counts.Add("members.removed.node.was.told"); break;
-            case TailLost: _counts.Add("tail.lost"); break;
-            case PeerTailLost: _counts.Add("peer.tail.lost"); break;
-            case SnapshotTransfer { IsDone: true }: _counts.Add("snapshot.transferred"); break;
-            default: break;
+            case RoleChanged { Role: Role.Leader }:
+                _counts.Add("leader.elected");
+                break;
+            case CampaignStarted { IsPreVote: true }:
+                _counts.Add("prevote.started");
+                break;
+            case CampaignStarted:
+                _counts.Add("campaign.started");
+                break;
+            case QuorumLost:
+                _counts.Add("leader.lost.quorum");
+                break;
+            case TailReplaced:
+                _counts.Add("follower.truncates.conflict");
+                break;
+            case RemovedFromCluster:
+                _counts.Add("members.removed.node.was.told");
+                break;
+            case TailLost:
+                _counts.Add("tail.lost");
+                break;
+            case PeerTailLost:
+                _counts.Add("peer.tail.lost");
+                break;
+            case SnapshotTransfer { IsDone: true }:
+                _counts.Add("snapshot.transferred");
+                break;
+            default:
+                break;
         }
     }
 
@@ -221,7 +279,8 @@ internal sealed class Marks(SimSettings settings) : WorldObserver
                 MarkIf(
                     membership.OutgoingVoters.Length == membership.Voters.Length, "members.voter.replaced");
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 

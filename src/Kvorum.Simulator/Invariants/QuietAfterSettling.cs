@@ -27,7 +27,13 @@ internal sealed class QuietAfterSettling
         // Leadership may move to a member of higher priority late, once a flapping member has become stable.
         var isStepUp = priority > _priority;
         _priority = priority;
-        if (now < _settledAt || isStepUp || ++_elections <= ElectionsMax)
+        if (now < _settledAt || isStepUp)
+        {
+            return null;
+        }
+
+        _elections++;
+        if (_elections <= ElectionsMax)
         {
             return null;
         }

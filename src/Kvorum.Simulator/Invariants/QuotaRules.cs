@@ -51,7 +51,8 @@ internal sealed class QuotaRules(Marks marks) : WorldObserver
             }
         }
 
-        var (first, last) = (entries[0].Index, entries[^1].Index);
+        var first = entries[0].Index;
+        var last = entries[^1].Index;
         Check(node, mayJump: _changes.Exists(change => change.Index >= first && change.Index <= last));
     }
 

@@ -70,7 +70,9 @@ internal sealed class KeyOrder
 
             if (top.Event > furthest)
             {
-                (furthest, Blocked, BlockedValue) = (top.Event, _events[top.Event].Place, top.Value);
+                furthest = top.Event;
+                Blocked = _events[top.Event].Place;
+                BlockedValue = top.Value;
             }
 
             if (!TryNext(top, unclaimedUpTo))

@@ -95,7 +95,14 @@ internal sealed class KeyParts
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = _order[events[middle].Place].Revision < revision ? (middle + 1, high) : (low, middle);
+            if (_order[events[middle].Place].Revision < revision)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low;

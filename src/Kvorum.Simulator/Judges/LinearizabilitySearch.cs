@@ -98,7 +98,8 @@ internal sealed class LinearizabilitySearch
                 }
 
                 Undo(frame);
-                (after, isForced) = (frame.Event, frame.IsForced);
+                after = frame.Event;
+                isForced = frame.IsForced;
             }
         }
 
@@ -158,7 +159,10 @@ internal sealed class LinearizabilitySearch
     {
         if (at > _furthest || (at == _furthest && _explained > LongestPrefix))
         {
-            (_furthest, Blocked, LongestPrefix, LongestState) = (at, _events.OperationAt(at), _explained, _state);
+            _furthest = at;
+            Blocked = _events.OperationAt(at);
+            LongestPrefix = _explained;
+            LongestState = _state;
         }
     }
 
@@ -255,7 +259,8 @@ internal sealed class LinearizabilitySearch
             }
         }
 
-        (_state, _isUnobserved) = (frame.State, frame.WasUnobserved);
+        _state = frame.State;
+        _isUnobserved = frame.WasUnobserved;
     }
 
     private void Mark(int bit, Change change, int sign)

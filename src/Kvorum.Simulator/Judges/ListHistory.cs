@@ -179,7 +179,8 @@ internal sealed class ListHistory
         key.Reads.Add(new VersionRead(place, items, outside));
         if (items.Length > key.Longest.Length)
         {
-            (key.Longest, key.LongestReader) = (items, place);
+            key.Longest = items;
+            key.LongestReader = place;
         }
     }
 

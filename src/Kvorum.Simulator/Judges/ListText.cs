@@ -105,7 +105,8 @@ internal static class ListText
                 continue;
             }
 
-            if (++at >= text.Length || !TryEscape(text, ref at, out var letter))
+            at++;
+            if (at >= text.Length || !TryEscape(text, ref at, out var letter))
             {
                 return false;
             }
@@ -114,7 +115,9 @@ internal static class ListText
         }
 
         items.Add(item.ToString());
-        return at++ < text.Length;
+        var hasClosingQuote = at < text.Length;
+        at++;
+        return hasClosingQuote;
     }
 
     private static bool TryEscape(string text, ref int at, out char letter)

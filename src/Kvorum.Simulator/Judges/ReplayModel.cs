@@ -55,7 +55,8 @@ internal sealed class ReplayModel
     {
         for (var i = _undo.Count - 1; i >= mark; i--)
         {
-            (_state[_undo[i].Key], _revisions[_undo[i].Key]) = (_undo[i].Value, _undo[i].Revision);
+            _state[_undo[i].Key] = _undo[i].Value;
+            _revisions[_undo[i].Key] = _undo[i].Revision;
         }
 
         _undo.RemoveRange(mark, _undo.Count - mark);
@@ -77,7 +78,8 @@ internal sealed class ReplayModel
     {
         if (revision > FailedRevision)
         {
-            (FailedRevision, FailedPlace) = (revision, -1);
+            FailedRevision = revision;
+            FailedPlace = -1;
         }
     }
 
@@ -219,7 +221,10 @@ internal sealed class ReplayModel
 
         if (revision > FailedRevision || IsFailureCertain || (revision == FailedRevision && FailedPlace < 0))
         {
-            (FailedRevision, FailedPlace, FailedAnomaly, FailedReason) = (revision, place, anomaly, reason);
+            FailedRevision = revision;
+            FailedPlace = place;
+            FailedAnomaly = anomaly;
+            FailedReason = reason;
         }
 
         return false;

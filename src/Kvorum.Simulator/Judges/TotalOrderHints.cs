@@ -205,7 +205,14 @@ internal sealed class TotalOrderHints
         while (low < count)
         {
             var middle = (low + count) / 2;
-            (low, count) = holds(middle) ? (low, middle) : (middle + 1, count);
+            if (holds(middle))
+            {
+                count = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low;
@@ -238,7 +245,14 @@ internal sealed class TotalOrderHints
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = spans[middle].From < revision ? (middle + 1, high) : (low, middle);
+            if (spans[middle].From < revision)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low > 0 && spans[low - 1].To >= revision;

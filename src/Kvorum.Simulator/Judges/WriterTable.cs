@@ -62,7 +62,14 @@ internal sealed class WriterTable
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = _order[changes[middle].Place].Revision <= revision ? (middle + 1, high) : (low, middle);
+            if (_order[changes[middle].Place].Revision <= revision)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low == 0 ? null : changes[low - 1];

@@ -66,9 +66,15 @@ internal sealed class ScenarioReader
                 Once("seed");
                 _seed = Seed(words[1]);
                 break;
-            case "set" when words.Length == 3: Set(words[1], words[2]); break;
-            case "fault": Add(ReadFault(words)); break;
-            case "operation": Add(ReadOperation(line)); break;
+            case "set" when words.Length == 3:
+                Set(words[1], words[2]);
+                break;
+            case "fault":
+                Add(ReadFault(words));
+                break;
+            case "operation":
+                Add(ReadOperation(line));
+                break;
             default: throw new FormatException("'title', 'finds', 'seed', 'set NAME VALUE', 'fault' or 'operation'");
         }
     }

@@ -75,7 +75,8 @@ public static class ScenarioText
         }
 
         var scenario = reading.Scenario;
-        var (election, heartbeat) = (scenario.Plan.Settings.ElectionTicks, scenario.Plan.Settings.HeartbeatTicks);
+        var election = scenario.Plan.Settings.ElectionTicks;
+        var heartbeat = scenario.Plan.Settings.HeartbeatTicks;
         return election >= 2 * heartbeat
             ? scenario
             : throw new FormatException(

@@ -106,7 +106,8 @@ internal sealed class RunRecorder : WorldObserver
     {
         Pass();
         var source = _nodes[node - 1];
-        (source.Replica, source.Raft) = (null, null);
+        source.Replica = null;
+        source.Raft = null;
         source.Recording.Add("reach", json =>
         {
             json.WriteBoolean("up"u8, false);
@@ -212,12 +213,14 @@ internal sealed class RunRecorder : WorldObserver
     /// <summary>The leader of the newest term, if there is one.</summary>
     private int[] Leader()
     {
-        var (leader, term) = (0, Term.Zero);
+        var leader = 0;
+        var term = Term.Zero;
         for (var i = 0; i < _nodes.Length; i++)
         {
             if (_nodes[i].Raft is { Role: Role.Leader } raft && raft.Term > term)
             {
-                (leader, term) = (i + 1, raft.Term);
+                leader = i + 1;
+                term = raft.Term;
             }
         }
 
@@ -275,7 +278,8 @@ internal sealed class RunRecorder : WorldObserver
     {
         while (_active.Count > 0 && _active.Keys[0].Until <= until)
         {
-            var (end, id) = (_active.Keys[0].Until, _active.Values[0]);
+            var end = _active.Keys[0].Until;
+            var id = _active.Values[0];
             _active.RemoveAt(0);
             _clock.Micros = Math.Min(end, Now);
             Tell(_run, "healed", json => json.WriteString("id"u8, id));
@@ -309,8 +313,14 @@ internal sealed class RunRecorder : WorldObserver
             return;
         }
 
-        while (source.Recording.Read(source.Saved, _lines, int.MaxValue) is var last && last != source.Saved)
+        while (true)
         {
+            var last = source.Recording.Read(source.Saved, _lines, int.MaxValue);
+            if (last == source.Saved)
+            {
+                break;
+            }
+
             source.Saved = last;
         }
 

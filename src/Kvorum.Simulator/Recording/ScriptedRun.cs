@@ -41,12 +41,14 @@ public sealed class ScriptedRun
             SnapshotChunkBytesMax = 1024,
             TrailingEntries = 4,
         };
-        (_output, _recorded) = (output, recorded);
+        _output = output;
+        _recorded = recorded;
         _world = new SimWorld(seed, trace: null);
         _rules = new Rules(settings);
         _observers = [new RunRecorder(settings, _recorded, $"seed {seed}") { IsExact = true }, _rules];
         var around = new SimSurroundings(_world, settings, _observers, Violate, Voters + 1);
-        (_network, _nodes) = (around.Network, around.Nodes);
+        _network = around.Network;
+        _nodes = around.Nodes;
         Array.ForEach(_nodes, node => node.Start());
     }
 
@@ -88,18 +90,30 @@ public sealed class ScriptedRun
         RunUntil(_world.Now + 1);
         switch (words)
         {
-            case ["run", var span]: RunToNextRecord(_world.Now + Number(span)); break;
+            case ["run", var span]:
+                RunToNextRecord(_world.Now + Number(span));
+                break;
             case ["block" or "open", var from, var to]:
                 _network.Block(Node(from).Place, Node(to).Place, words[0] == "block", isNoticed: false);
                 break;
             case ["delay", var from, var to, var time]:
                 _network.SetDistance(Node(from).Place, Node(to).Place, Number(time));
                 break;
-            case ["slow-disk", var node, var time]: Node(node).Speed.SyncExtra = Number(time); break;
-            case ["stop", var node]: Node(node).StopInOrder(); break;
-            case ["kill", var node]: Node(node).Crash(CrashKeeps.Nothing); break;
-            case ["start", var node]: Node(node).Start(); break;
-            case ["campaign" or "candidate", var node]: Process(node).Kvorum.Campaign(words[0] == "candidate"); break;
+            case ["slow-disk", var node, var time]:
+                Node(node).Speed.SyncExtra = Number(time);
+                break;
+            case ["stop", var node]:
+                Node(node).StopInOrder();
+                break;
+            case ["kill", var node]:
+                Node(node).Crash(CrashKeeps.Nothing);
+                break;
+            case ["start", var node]:
+                Node(node).Start();
+                break;
+            case ["campaign" or "candidate", var node]:
+                Process(node).Kvorum.Campaign(words[0] == "candidate");
+                break;
             case ["put", var id, var node, var key, var value]:
                 Request(id, node).Begin(new Put(Bytes(key), Bytes(value)), null, 0, false, RequestTimeout);
                 break;
@@ -107,7 +121,9 @@ public sealed class ScriptedRun
                 var query = new RangeQuery(Bytes(key), default);
                 Request(id, node).Begin(null, query, 0, isLocal: words[0] != "get", RequestTimeout);
                 break;
-            case ["add" or "remove", var node, var through]: ChangeMembers(words[0] == "add", node, through); break;
+            case ["add" or "remove", var node, var through]:
+                ChangeMembers(words[0] == "add", node, through);
+                break;
             default: throw new FormatException($"Expected a command, found '{string.Join(' ', words)}'.");
         }
 

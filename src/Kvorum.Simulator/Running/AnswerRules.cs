@@ -88,7 +88,9 @@ internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Mark
                 return null;
             }
 
-            if (txn.Results[next++] is RangeResult range && WrongPast(step, range) is { } wrong)
+            var result = txn.Results[next];
+            next++;
+            if (result is RangeResult range && WrongPast(step, range) is { } wrong)
             {
                 return wrong;
             }
@@ -104,7 +106,9 @@ internal sealed class AnswerRules(ChangeLedger changes, LeaseLedger leases, Mark
             return null;
         }
 
-        var (revision, newest, compacted) = (step.Revision, told.Revision, told.CompactedRevision);
+        var revision = step.Revision;
+        var newest = told.Revision;
+        var compacted = told.CompactedRevision;
         marks.ReachIf(told.Status is CommandStatus.Compacted, "read.of.what.is.compacted");
         marks.ReachIf(told.Status is CommandStatus.FutureRevision, "read.of.the.future");
         marks.ReachIf(told.Status is CommandStatus.Ok && revision < newest, "read.of.the.past");

@@ -113,7 +113,8 @@ internal sealed class ChangeLedger : WorldObserver
         var revision = row.Header.Mod.Main;
         if (!_changesOf.TryGetValue(key, out var changes))
         {
-            _changesOf[key] = changes = [];
+            changes = [];
+            _changesOf[key] = changes;
         }
 
         changes.Add(_written.Count);

@@ -88,9 +88,15 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
                 node.Directory++;
                 node.JoinsAnew |= driver.HaveVotersChanged;
                 break;
-            case FaultKind.StaleWrite: RepeatWrite(node.Disk, chance); break;
-            case FaultKind.TornTail: TearTail(node.Disk, (int)Math.Clamp(fault.Amount, 1, 4096)); break;
-            default: Rot(node.Disk, Math.Clamp(fault.Amount, 1, 16), chance); break;
+            case FaultKind.StaleWrite:
+                RepeatWrite(node.Disk, chance);
+                break;
+            case FaultKind.TornTail:
+                TearTail(node.Disk, (int)Math.Clamp(fault.Amount, 1, 4096));
+                break;
+            default:
+                Rot(node.Disk, Math.Clamp(fault.Amount, 1, 16), chance);
+                break;
         }
     }
 

@@ -284,13 +284,27 @@ internal sealed class FaultDriver
 
         switch (fault.Kind)
         {
-            case < FaultKind.Crash: _networkFaults.Strike(fault, this); break;
-            case < FaultKind.SlowDisk: _processFaults.Strike(fault); break;
-            case FaultKind.WipedMajority or FaultKind.RottenCopies: _losses.Strike(fault); break;
-            case < FaultKind.ClockDrift: _diskFaults.Strike(fault); break;
-            case < FaultKind.AddMember: _processFaults.StrikeOther(fault); break;
-            case FaultKind.TakeSnapshot or FaultKind.OldLeaderReturns: _leaderFaults.Strike(fault); break;
-            case >= FaultKind.UpgradeNode: _upgrades.Strike(fault); break;
+            case < FaultKind.Crash:
+                _networkFaults.Strike(fault, this);
+                break;
+            case < FaultKind.SlowDisk:
+                _processFaults.Strike(fault);
+                break;
+            case FaultKind.WipedMajority or FaultKind.RottenCopies:
+                _losses.Strike(fault);
+                break;
+            case < FaultKind.ClockDrift:
+                _diskFaults.Strike(fault);
+                break;
+            case < FaultKind.AddMember:
+                _processFaults.StrikeOther(fault);
+                break;
+            case FaultKind.TakeSnapshot or FaultKind.OldLeaderReturns:
+                _leaderFaults.Strike(fault);
+                break;
+            case >= FaultKind.UpgradeNode:
+                _upgrades.Strike(fault);
+                break;
             default:
                 if (!IsMembershipOver)
                 {

@@ -32,7 +32,9 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     {
         if (Leader?.Process?.Raft?.Term.Value is { } term && term != _term)
         {
-            (_elections, _term, _electedAt) = (_term is null ? 0 : _elections + 1, term, now);
+            _elections = _term is null ? 0 : _elections + 1;
+            _term = term;
+            _electedAt = now;
         }
 
         return _elections > ElectionsMax || Problem(now) is null;

@@ -62,7 +62,8 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
                 before.ChangedAt = now;
                 if (before is { IsOwn: true, EndedAt: 0 })
                 {
-                    (before.EndedAt, before.IsLeft) = (now, true);
+                    before.EndedAt = now;
+                    before.IsLeft = true;
                     _alive--;
                 }
             }

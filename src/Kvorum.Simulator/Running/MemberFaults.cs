@@ -45,9 +45,15 @@ internal sealed class MemberFaults(
 
         switch (fault.Kind)
         {
-            case FaultKind.TransferLeadership: Transfer(asked, fault); return;
-            case FaultKind.UpdateMember: Update(asked.Node, fault); return;
-            case FaultKind.MoveMember: Move(asked.Node, fault); return;
+            case FaultKind.TransferLeadership:
+                Transfer(asked, fault);
+                return;
+            case FaultKind.UpdateMember:
+                Update(asked.Node, fault);
+                return;
+            case FaultKind.MoveMember:
+                Move(asked.Node, fault);
+                return;
         }
 
         // An undetectably lost log tail might contain the change, and no node could then know who may vote.
@@ -61,9 +67,15 @@ internal sealed class MemberFaults(
         asked = Deposed() is { } deposed && fault.Amount % 3 == 0 ? deposed : asked;
         switch (fault.Kind)
         {
-            case FaultKind.AddMember: Add(asked.Node, fault); break;
-            case FaultKind.RemoveMember: Remove(asked.Node, fault); break;
-            default: Replace(asked.Node, fault); break;
+            case FaultKind.AddMember:
+                Add(asked.Node, fault);
+                break;
+            case FaultKind.RemoveMember:
+                Remove(asked.Node, fault);
+                break;
+            default:
+                Replace(asked.Node, fault);
+                break;
         }
     }
 

@@ -12,12 +12,24 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         var node = nodes[fault.Nodes[0] - 1];
         switch (fault.Kind)
         {
-            case FaultKind.Crash: End(node, fault.Duration, fault.Amount % 2 == 0 ? null : Keeps); break;
-            case FaultKind.CrashAtDiskOperation: Arm(node, fault); break;
-            case FaultKind.CrashAfterSend: Arm(node, fault); break;
-            case FaultKind.KillThenPowerLoss: PlanKill(node, fault); break;
-            case FaultKind.Pause: Pause(node, fault); break;
-            case FaultKind.Starve: Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount)); break;
+            case FaultKind.Crash:
+                End(node, fault.Duration, fault.Amount % 2 == 0 ? null : Keeps);
+                break;
+            case FaultKind.CrashAtDiskOperation:
+                Arm(node, fault);
+                break;
+            case FaultKind.CrashAfterSend:
+                Arm(node, fault);
+                break;
+            case FaultKind.KillThenPowerLoss:
+                PlanKill(node, fault);
+                break;
+            case FaultKind.Pause:
+                Pause(node, fault);
+                break;
+            case FaultKind.Starve:
+                Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount));
+                break;
             case FaultKind.SlowApply:
                 foreach (var slow in fault.Amount % 2 == 0 ? [node] : nodes)
                 {
@@ -28,9 +40,14 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             case FaultKind.RestartLoop:
                 Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
                 break;
-            case FaultKind.PowerLoss: LosePower(fault); break;
-            case FaultKind.GracefulStop: HandOver(node, fault); break;
-            default: break;
+            case FaultKind.PowerLoss:
+                LosePower(fault);
+                break;
+            case FaultKind.GracefulStop:
+                HandOver(node, fault);
+                break;
+            default:
+                break;
         }
     }
 
@@ -47,7 +64,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
                 node.Clock.JumpForward(fault.Amount);
                 node.Clock.JumpWall((fault.Amount % WallJumpSeconds - WallJumpSeconds / 2) * 1_000_000);
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 

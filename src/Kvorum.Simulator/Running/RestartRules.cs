@@ -28,7 +28,11 @@ internal sealed class RestartRules(SimRoster roster, Marks marks) : WorldObserve
     }
 
     /// <summary>Exempts a node whose disk is wiped or corrupted by a fault beyond the cluster's tolerance.</summary>
-    public override void Lost(int node, Fault fault) => _applied[node] = _mustReach[node] = LogIndex.Zero;
+    public override void Lost(int node, Fault fault)
+    {
+        _applied[node] = LogIndex.Zero;
+        _mustReach[node] = LogIndex.Zero;
+    }
 
     public override void Applied(
         int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) =>

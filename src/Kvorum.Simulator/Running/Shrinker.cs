@@ -298,9 +298,13 @@ public sealed class Shrinker(
     private void ShortenSafetyPhase()
     {
         var setting = SettingsTable.SafetyPhase;
-        while (_search.MayRun && setting.Get(Plan.Settings) is > PhaseMin and var length
-            && _search.Try(With(Plan, setting.Name, length / 2)))
+        while (_search.MayRun)
         {
+            var length = setting.Get(Plan.Settings);
+            if (length <= PhaseMin || !_search.Try(With(Plan, setting.Name, length / 2)))
+            {
+                return;
+            }
         }
     }
 

@@ -86,7 +86,8 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
 
     private Command Next(AuthState auth)
     {
-        var (user, role) = (_chance.Pick(Users), _chance.Pick(Users));
+        var user = _chance.Pick(Users);
+        var role = _chance.Pick(Users);
         return _chance.Below(20) switch
         {
             _ when !auth.IsEnabled => new AuthChange(AuthAction.Enable),

@@ -64,8 +64,10 @@ internal sealed partial class SimRun
         }
 
         var around = new SimSurroundings(_world, _settings, _observers, Violate, PlacesOf(plan));
-        (_network, _nodes) = (around.Network, around.Nodes);
-        upgrades.Nodes = restarts.Nodes = _nodes;
+        _network = around.Network;
+        _nodes = around.Nodes;
+        upgrades.Nodes = _nodes;
+        restarts.Nodes = _nodes;
         auth?.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)
         {

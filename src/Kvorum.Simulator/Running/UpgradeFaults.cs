@@ -20,7 +20,8 @@ internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver
             case FaultKind.FinalizeUpgrade when TryFinalize(inUse[0]) && fault.Amount % 2 != 0:
                 Replace(inUse[^1], isOld: true, fault.Duration);
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 

@@ -57,7 +57,8 @@ internal static class HistoryMutation
         IReadOnlyList<Operation> history, IReadOnlyList<Step> steps, Func<int, int> draw)
     {
         List<Step> changed = [.. steps];
-        if (changed.FindIndex(step => step.Seen is not null) is var at && at < 0)
+        var at = changed.FindIndex(step => step.Seen is not null);
+        if (at < 0)
         {
             return changed;
         }

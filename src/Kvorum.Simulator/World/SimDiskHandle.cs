@@ -16,7 +16,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public IDiskFile Open(string path, bool create)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         if (!_disk.Names.TryGetValue(path, out var file))
         {
             if (!create)
@@ -26,7 +27,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
             ThrowIfNoSpace(path);
             Operate(TraceKind.DiskName, path, 0);
-            _disk.Change(null, path, file = new SimFile());
+            file = new SimFile();
+            _disk.Change(null, path, file);
             EndOperation(path);
         }
 
@@ -41,7 +43,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public IReadOnlyList<string> List(string directory)
     {
-        ThrowIfGone(directory = Plain(directory));
+        directory = Plain(directory);
+        ThrowIfGone(directory);
         var found = new List<string>();
         for (var i = 0; i < _disk.Names.Count; i++)
         {
@@ -59,7 +62,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void Rename(string from, string to)
     {
-        ThrowIfGone(from = Plain(from));
+        from = Plain(from);
+        ThrowIfGone(from);
         if (!_disk.Names.TryGetValue(from, out var file))
         {
             throw new IOException($"rename {from}: No such file or directory (error 2).", 2);
@@ -73,7 +77,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void Delete(string path)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         if (_disk.Names.ContainsKey(path))
         {
             ThrowIfNoSpace(path);
@@ -85,7 +90,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void SyncDirectory(string path)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         process.Node.BeforeSync(path);
         Operate(TraceKind.DiskName, path, 3);
         EndOperation(path);
@@ -145,7 +151,13 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     /// <summary>Triggers the planned crash when it is due, before the disk operation returns to its caller.</summary>
     private void EndOperation(string path)
     {
-        if (OperationsUntilCrash > 0 && --OperationsUntilCrash == 0)
+        if (OperationsUntilCrash <= 0)
+        {
+            return;
+        }
+
+        OperationsUntilCrash--;
+        if (OperationsUntilCrash == 0)
         {
             process.Node.CrashHere();
             ThrowIfGone(path);
@@ -170,7 +182,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     {
         if (_disk.NoSpace is var (until, perMillion, chance) && until > _world.Now && chance.Hits(perMillion))
         {
-            if (chance.Below(2) * chance.Below(bytes.Length) is > 0 and var stored)
+            var stored = chance.Below(2) * chance.Below(bytes.Length);
+            if (stored > 0)
             {
                 file?.Write(bytes[..stored], offset);
             }

@@ -18,6 +18,10 @@ internal static class SimEngine
     {
         public bool IsFound { get; private set; }
 
-        public bool Visit(in Row row) => !(IsFound = row.IsDelta);
+        public bool Visit(in Row row)
+        {
+            IsFound = row.IsDelta;
+            return !IsFound;
+        }
     }
 }

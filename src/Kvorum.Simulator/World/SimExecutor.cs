@@ -68,7 +68,8 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             if (_isLog && speed.HasSlowDisk && Process.IsOpen)
             {
                 // The simulated delay precedes the turn, so start the sync timer here for the node to measure it.
-                (_sync = Process.Kvorum.Syncs).Begin();
+                _sync = Process.Kvorum.Syncs;
+                _sync.Begin();
             }
 
             Process.World.At(
@@ -89,7 +90,8 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
         protected override void Execute()
         {
             var sync = _sync;
-            (_isWoken, _sync) = (false, null);
+            _isWoken = false;
+            _sync = null;
             Turn();
             if (sync?.Age > TimeSpan.Zero)
             {
@@ -146,7 +148,8 @@ internal abstract class ProcessEvent(SimProcess process) : SimEvent
             return;
         }
 
-        if (Process.Node.Speed.Throttle is > 0 and var wait)
+        var wait = Process.Node.Speed.Throttle;
+        if (wait > 0)
         {
             Process.World.At(Process.World.Now + wait, this);
             return;

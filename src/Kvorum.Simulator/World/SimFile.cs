@@ -116,10 +116,17 @@ internal sealed class SimFile
         var before = DurableLength;
         switch (style.Keeps)
         {
-            case CrashKeeps.Nothing: break;
-            case CrashKeeps.Everything: KeepFirst(_pending.Count); break;
-            case CrashKeeps.Prefix: KeepFirst(chance.Below(_pending.Count + 1)); break;
-            default: KeepSome(style, chance, before); break;
+            case CrashKeeps.Nothing:
+                break;
+            case CrashKeeps.Everything:
+                KeepFirst(_pending.Count);
+                break;
+            case CrashKeeps.Prefix:
+                KeepFirst(chance.Below(_pending.Count + 1));
+                break;
+            default:
+                KeepSome(style, chance, before);
+                break;
         }
 
         _pending.Clear();
@@ -194,7 +201,8 @@ internal sealed class SimFile
             var part = Math.Min(length - done, PageBytes - start);
             if (!bytes.IsEmpty)
             {
-                bytes.Slice(done, part).CopyTo((pages[page] ??= new byte[PageBytes]).AsSpan(start));
+                pages[page] ??= new byte[PageBytes];
+                bytes.Slice(done, part).CopyTo(pages[page].AsSpan(start));
             }
             else
             {

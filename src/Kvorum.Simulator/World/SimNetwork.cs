@@ -297,7 +297,8 @@ internal sealed class SimNetwork
         var at = Transmit(link, connection, frame.Length, link.Distance + extra + delay);
         if (!isReordered)
         {
-            link.LastArrival = at = Math.Max(at, link.LastArrival);
+            at = Math.Max(at, link.LastArrival);
+            link.LastArrival = at;
         }
 
         _world.At(at, new Delivery(this, connection, frame, isLate: false));
@@ -309,7 +310,8 @@ internal sealed class SimNetwork
     /// <returns>The time at which the frame's last byte arrives.</returns>
     private long Transmit(Link link, Connection connection, int bytes, long delay)
     {
-        if (_settings.LinkBytesPerSecond is not (> 0 and var rate))
+        var rate = _settings.LinkBytesPerSecond;
+        if (rate <= 0)
         {
             return _world.Now + delay;
         }

@@ -12,7 +12,10 @@ internal sealed class SimSurroundings
     public SimSurroundings(
         SimWorld world, SimSettings settings, List<WorldObserver> observers, Action<string, string> violate, int places)
     {
-        (World, Settings, Observers, Violate) = (world, settings, observers, violate);
+        World = world;
+        Settings = settings;
+        Observers = observers;
+        Violate = violate;
         observers.ForEach(observer => observer.Attach(world, violate));
         Network = new SimNetwork(world, settings, observers, places) { InUse = settings.Voters };
         Nodes = [.. Enumerable.Range(1, places).Select(place => new SimNode(this, place, settings.Voters))];

@@ -39,7 +39,13 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
         }
 
         network.Send(process, peer, frame);
-        if (process.FramesUntilCrash > 0 && --process.FramesUntilCrash == 0)
+        if (process.FramesUntilCrash <= 0)
+        {
+            return;
+        }
+
+        process.FramesUntilCrash--;
+        if (process.FramesUntilCrash == 0)
         {
             process.World.Injected.Add("crash.after.send");
             process.Node.DownUntil = process.World.Now + process.Node.DownAfterCrash;

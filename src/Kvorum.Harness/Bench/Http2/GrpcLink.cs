@@ -98,12 +98,14 @@ internal abstract class GrpcLink : IDisposable
         Flush();
         if (_inputStart == _inputEnd)
         {
-            (_inputStart, _inputEnd) = (0, 0);
+            _inputStart = 0;
+            _inputEnd = 0;
         }
         else if (_inputEnd > _input.Length - Http2Frame.BytesMax)
         {
             _input.AsSpan(_inputStart, _inputEnd - _inputStart).CopyTo(_input);
-            (_inputStart, _inputEnd) = (0, _inputEnd - _inputStart);
+            _inputEnd -= _inputStart;
+            _inputStart = 0;
         }
 
         var count = _socket.Receive(_input.AsSpan(_inputEnd));

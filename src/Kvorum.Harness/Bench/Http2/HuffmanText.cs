@@ -35,7 +35,9 @@ internal static class HuffmanText
     {
         var text = new char[encoded.Length * 8 / BitsMin];
         var count = 0;
-        var (code, first, length) = (0, 0, 0);
+        var code = 0;
+        var first = 0;
+        var length = 0;
         foreach (var b in encoded)
         {
             for (var bit = 7; bit >= 0; bit--)
@@ -48,7 +50,9 @@ internal static class HuffmanText
                 if (code - first < symbols.Length)
                 {
                     text[count++] = (char)symbols[code - first];
-                    (code, first, length) = (0, 0, 0);
+                    code = 0;
+                    first = 0;
+                    length = 0;
                     continue;
                 }
 
