@@ -47,7 +47,8 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
             using (replay.Show("replaying"))
             {
                 replay.Restore(period, moment);
-                (export.Revision, export.Time) = (replay.State.Revision, replay.Time);
+                export.Revision = replay.State.Revision;
+                export.Time = replay.Time;
                 export.Write(replay, cancel);
             }
 

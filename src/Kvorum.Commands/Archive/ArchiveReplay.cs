@@ -65,7 +65,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 .OrderByDescending(full => full.Last),
         ];
         var next = period.Fulls.Reverse().TakeWhile(full => !usable.Contains(full)).LastOrDefault();
-        (_beyond, _indexMin) = (null, usable[0].Last);
+        _beyond = null;
+        _indexMin = usable[0].Last;
         try
         {
             LoadAny(usable);
@@ -126,7 +127,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             catch (ArchiveException e) when (!e.IsAboutKey)
             {
                 var nearest = ArchiveSource.NearestText(_reached, next is null ? null : (next.Revision, next.Time));
-                (problem, replayed) = ($"{e.Message} {nearest}", null);
+                problem = $"{e.Message} {nearest}";
+                replayed = null;
             }
 
             if (problem is not null)
@@ -207,7 +209,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
             Require(reader.IsAtEnd && IsAt(end), full, "is damaged: it holds another state than it says");
             return true;
         });
-        (_reached, Time, _atRevision) = ((full.Revision, full.Time), full.Time, full.Last);
+        _reached = (full.Revision, full.Time);
+        Time = full.Time;
+        _atRevision = full.Last;
     }
 
     /// <param name="last">The log index at which to stop if the target is not reached earlier.</param>
@@ -249,7 +253,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <returns>False if the moment was reached before the end of the file.</returns>
     private bool Apply(ArchiveFile file, Func<Stream> open, Moment moment, ulong last)
     {
-        var (index, revision) = (State.Index, State.Revision);
+        var index = State.Index;
+        var revision = State.Revision;
         try
         {
             return Read(file, open, (reader, _) => Apply(file, reader, moment, last));
@@ -295,14 +300,18 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     {
         // At the target revision, a key write either passes that revision or changes nothing. Defer it, and apply it
         // only if another kind of entry follows.
-        var (held, heldBytes) = (new List<byte[]>(), 0L);
+        var held = new List<byte[]>();
+        var heldBytes = 0L;
         for (; count > 0; count--)
         {
             held.Add(reader.ReadEntry());
-            if (State.Revision == revision && mark.Revision > revision && State.Index >= _indexMin
-                && (heldBytes += held[^1].Length) < HeldBytesMax && LogReplay.WritesOnlyKeys(held[^1]))
+            if (State.Revision == revision && mark.Revision > revision && State.Index >= _indexMin)
             {
-                continue;
+                heldBytes += held[^1].Length;
+                if (heldBytes < HeldBytesMax && LogReplay.WritesOnlyKeys(held[^1]))
+                {
+                    continue;
+                }
             }
 
             foreach (var entry in held)
@@ -316,7 +325,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                     return false;
                 }
 
-                (_atRevision, Time) = (State.Index, State.Index > _atRevision ? mark.UntilMilliseconds : Time);
+                Time = State.Index > _atRevision ? mark.UntilMilliseconds : Time;
+                _atRevision = State.Index;
                 if (State.Index == last)
                 {
                     return false;

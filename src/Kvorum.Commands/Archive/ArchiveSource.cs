@@ -23,7 +23,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     {
         try
         {
-            var (location, key) = (ArchiveSettings.Resolve(text), keyPath is null ? null : ArchiveKey.Read(keyPath));
+            var location = ArchiveSettings.Resolve(text);
+            var key = keyPath is null ? null : ArchiveKey.Read(keyPath);
             IArchiveStore store = ArchiveSettings.IsBucket(location)
                 ? new S3Store(BucketUrl.Parse(location))
                 : new DirectoryStore(location);
@@ -107,7 +108,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     {
         try
         {
-            if (choose(Survey(cancel, isOutline: true), moment) is var period && Reaches(period, moment, cancel))
+            var period = choose(Survey(cancel, isOutline: true), moment);
+            if (Reaches(period, moment, cancel))
             {
                 return period;
             }

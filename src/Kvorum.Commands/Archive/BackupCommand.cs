@@ -25,7 +25,8 @@ internal static class BackupCommand
         {
             Description = $"A directory or s3://BUCKET/PREFIX{(name == "full" ? "" : "; or a node's --backup-dir")}.",
         };
-        var (command, options) = (new Command(name, description) { location }, new ArchiveOptions());
+        var command = new Command(name, description) { location };
+        var options = new ArchiveOptions();
         options.AddTo(command, replays: name == "verify");
         command.Add(OutputFormat.Option());
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop =>
@@ -90,7 +91,8 @@ internal static class BackupCommand
             timelines,
             () =>
             {
-                if (waited++ >= FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
+                waited++;
+                if (waited > FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
                 {
                     throw new CommandFailedException(
                         ExitCode.Unavailable,

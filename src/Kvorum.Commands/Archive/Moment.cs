@@ -60,7 +60,8 @@ internal sealed partial record Moment(long? Revision = null, long? Time = null)
         if (RevisionForm().Match(text) is { Success: true } revision)
         {
             var digits = string.Concat(revision.Groups[1].Value.Where(char.IsAsciiDigit));
-            return long.Parse(digits, CultureInfo.InvariantCulture) is > 0 and var number ? new Moment(number) : null;
+            var number = long.Parse(digits, CultureInfo.InvariantCulture);
+            return number > 0 ? new Moment(number) : null;
         }
 
         if (text is ['@', .. var count])

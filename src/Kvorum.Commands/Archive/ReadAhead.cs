@@ -23,7 +23,8 @@ internal static class ReadAhead
     public static IEnumerable<(ArchiveFile File, Func<Stream> Open)> Of(
         IArchiveStore store, IEnumerable<ArchiveFile> files, CancellationToken cancel)
     {
-        var (queue, queuedBytes) = (new Queue<(ArchiveFile File, Func<Stream>)>(), 0L);
+        var queue = new Queue<(ArchiveFile File, Func<Stream>)>();
+        var queuedBytes = 0L;
         foreach (var file in files)
         {
             while (queue.Count == FilesMax || queuedBytes + FetchedBytes(file) > BytesMax)

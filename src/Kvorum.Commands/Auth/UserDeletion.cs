@@ -29,14 +29,16 @@ internal static class UserDeletion
     private static async Task<int> ReportAsync(ParseResult parsed, KvorumClient cluster, CancellationToken cancel)
     {
         await DeleteAsync(cluster, parsed.User(), cancel).ConfigureAwait(false);
-        var (result, note) = (new JsonObject { ["ok"] = true }, "");
+        var result = new JsonObject { ["ok"] = true };
+        var note = "";
         try
         {
             var (count, ids) = await cluster.Quotas.ListLeasesAsync(parsed.User(), ShownMax, cancel)
                 .ConfigureAwait(false);
             if (count > 0)
             {
-                (result["lease_count"], result["leases"]) = (count, ids.Select(LeaseText.Of).ToJson());
+                result["lease_count"] = count;
+                result["leases"] = ids.Select(LeaseText.Of).ToJson();
                 note = $"The user still holds {Leases(count)}: {string.Join(", ", ids.Select(LeaseText.Of))}"
                     + $"{(count > ids.Length ? $" and {count - ids.Length} more" : "")}.{Environment.NewLine}"
                     + "Repeat the command with --revoke-leases to revoke them and delete their keys.";

@@ -164,7 +164,8 @@ internal sealed class RestoreRun
     /// <returns>Null unless the source is an archive.</returns>
     private ArchiveExport? Export(ParseResult parsed, ServeSettings settings, CancellationToken stop)
     {
-        var (source, at) = (parsed.GetRequiredValue(_file), parsed.GetValue(_at));
+        var source = parsed.GetRequiredValue(_file);
+        var at = parsed.GetValue(_at);
         if (!_readsArchives || (at is null && parsed.GetValue(_timeline) is null && !ArchiveSource.IsArchive(source)))
         {
             return null;

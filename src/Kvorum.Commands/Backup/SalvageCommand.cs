@@ -46,7 +46,8 @@ internal static class SalvageCommand
     /// <exception cref="CommandFailedException">Nothing was saved.</exception>
     public static SalvageResult Run(string file, string dataDir, string? walDir, CancellationToken stop)
     {
-        var (path, dataPath) = (Path.GetFullPath(file), Path.GetFullPath(dataDir));
+        var path = Path.GetFullPath(file);
+        var dataPath = Path.GetFullPath(dataDir);
         var folder = Path.GetDirectoryName(path) ?? path;
         try
         {
@@ -97,7 +98,8 @@ internal static class SalvageCommand
 
     private static void Print(string format, string path, SalvageResult result)
     {
-        var (bytes, source) = (new FileInfo(path).Length, result.Source is null ? "" : $"{result.Source} and ");
+        var bytes = new FileInfo(path).Length;
+        var source = result.Source is null ? "" : $"{result.Source} and ";
         string[] lines =
         [
             .. result.Damage,

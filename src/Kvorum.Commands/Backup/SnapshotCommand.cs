@@ -29,7 +29,8 @@ internal static class SnapshotCommand
         {
             Description = "The output file, created atomically; '-' for stdout.",
         };
-        var (output, client) = (OutputFormat.Option(), new ClientOptions());
+        var output = OutputFormat.Option();
+        var client = new ClientOptions();
         var command = new Command(
             "save", "Save a consistent copy of a running cluster's keys, leases and history.")
         {

@@ -180,7 +180,8 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         // The property's default comes from AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the profile.
         if ((url.Endpoint ?? config.ServiceURL) is { } endpoint)
         {
-            (config.ServiceURL, config.ForcePathStyle) = (endpoint, true);
+            config.ServiceURL = endpoint;
+            config.ForcePathStyle = true;
             config.AuthenticationRegion = region
                 ?? FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName ?? "us-east-1";
         }

@@ -27,7 +27,8 @@ internal sealed class RangeStream(Func<long, byte[]> readPart, int partBytes) : 
         if (_unread.IsEmpty && !_hasEnded)
         {
             _unread = readPart(_offset);
-            (_offset, _hasEnded) = (_offset + _unread.Length, _unread.Length < partBytes);
+            _offset = _offset + _unread.Length;
+            _hasEnded = _unread.Length < partBytes;
         }
 
         var count = Math.Min(buffer.Length, _unread.Length);

@@ -304,7 +304,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
             running = Task.Run(
                 async () =>
                 {
-                    var (client, hedge) = (await _access.ClientAsync().ConfigureAwait(false), new Hedge(token));
+                    var client = await _access.ClientAsync().ConfigureAwait(false);
+                    var hedge = new Hedge(token);
                     return await hedge.RunAsync(() => call(client, hedge), attempts).ConfigureAwait(false);
                 },
                 token);

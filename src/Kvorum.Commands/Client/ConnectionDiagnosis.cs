@@ -89,7 +89,9 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
         using var connection = new TcpClient();
         await connection.ConnectAsync(url.IdnHost, url.Port, cancel).ConfigureAwait(false);
         using var stream = new SslStream(connection.GetStream());
-        var (hasCertificate, isTrusted, isEstablished) = (false, false, false);
+        var hasCertificate = false;
+        var isTrusted = false;
+        var isEstablished = false;
         var options = new SslClientAuthenticationOptions
         {
             TargetHost = url.IdnHost,
@@ -100,8 +102,9 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
             RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
             {
                 hasCertificate = true;
-                return isTrusted = tls.RemoteCertificateValidationCallback?.Invoke(sender, certificate, chain, errors)
+                isTrusted = tls.RemoteCertificateValidationCallback?.Invoke(sender, certificate, chain, errors)
                     ?? errors is SslPolicyErrors.None;
+                return isTrusted;
             },
         };
         var reason = "";

@@ -50,7 +50,8 @@ internal static class MemberUrls
         {
             foreach (var request in requests)
             {
-                if (await request.ConfigureAwait(false) is var response && isSuccess(response))
+                var response = await request.ConfigureAwait(false);
+                if (isSuccess(response))
                 {
                     return response;
                 }

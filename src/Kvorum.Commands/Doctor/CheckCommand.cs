@@ -36,7 +36,8 @@ internal static class CheckCommand
                     .ConfigureAwait(false);
             }
 
-            if (parsed.Format() is not OutputFormat.Table and var format)
+            var format = parsed.Format();
+            if (format != OutputFormat.Table)
             {
                 OutputFormat.Print(format, Json(result));
             }

@@ -49,7 +49,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     /// <summary>
     /// The next request's timeout. It has a minimum, so that one slow node cannot make the others seem unresponsive.
     /// </summary>
-    private TimeSpan Left => timeout - _clock.Elapsed is var left && left > QuestionMin ? left : QuestionMin;
+    private TimeSpan Left => TimeSpan.FromTicks(Math.Max((timeout - _clock.Elapsed).Ticks, QuestionMin.Ticks));
 
     /// <exception cref="CommandFailedException">
     /// No node responds, or the nodes belong to different clusters.

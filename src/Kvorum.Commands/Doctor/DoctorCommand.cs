@@ -24,7 +24,8 @@ internal static class DoctorCommand
                 cluster, cluster.Options.Endpoints, timeout < AnswerMax ? timeout : AnswerMax);
             var checkup = await examination.RunAsync(cancel).ConfigureAwait(false);
             var findings = Diagnosis.Of(checkup);
-            if (parsed.Format() is not OutputFormat.Table and var format)
+            var format = parsed.Format();
+            if (format != OutputFormat.Table)
             {
                 OutputFormat.Print(format, Json(checkup, findings));
             }

@@ -34,7 +34,8 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
     {
         if (!_told.TryGetValue((long)index, out var hashes))
         {
-            _told.Add((long)index, hashes = new SortedDictionary<string, string>(StringComparer.Ordinal));
+            hashes = new SortedDictionary<string, string>(StringComparer.Ordinal);
+            _told.Add((long)index, hashes);
         }
 
         hashes[node] = hash;

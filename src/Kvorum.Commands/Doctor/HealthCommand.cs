@@ -26,7 +26,8 @@ internal static class HealthCommand
             "Check each endpoint's readiness. Exits with 1 if any is not ready, 4 if none responds.") { live };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");
+            var timeout = cluster.Options.Timeout;
+            var path = parsed.GetValue(live) ? "/livez" : "/readyz";
             var waits = parsed.GetValue<string?>("--timeout") is not null;
             var states = await Task.WhenAll(cluster.Options.Endpoints.Select(endpoint => waits
                 ? WaitAsync(cluster, endpoint, path, timeout, cancel)
@@ -43,8 +44,14 @@ internal static class HealthCommand
     {
         var clock = Stopwatch.StartNew();
         var state = await AskAsync(cluster, endpoint, path, timeout, cancel).ConfigureAwait(false);
-        while (state.Failure is not null && timeout - clock.Elapsed - Pause is var left && left > Pause)
+        while (state.Failure is not null)
         {
+            var left = timeout - clock.Elapsed - Pause;
+            if (left <= Pause)
+            {
+                break;
+            }
+
             await Task.Delay(Pause, cancel).ConfigureAwait(false);
             var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
 

@@ -25,7 +25,8 @@ internal static class AppendCommand
             var answer = await cluster.SendAsync(CallOf(name, text), cancel).ConfigureAwait(false);
             KeyCalls.Demand(answer);
             var done = JsonNode.Parse(answer.Body);
-            var (revision, items) = ((long?)done?["revision"], (long?)done?["results"]?[0]?["append"]?["count"]);
+            var revision = (long?)done?["revision"];
+            var items = (long?)done?["results"]?[0]?["append"]?["count"];
             OutputFormat.PrintDone(parsed.Format(), "OK", new() { ["revision"] = revision, ["items"] = items });
             return ExitCode.Done;
         });

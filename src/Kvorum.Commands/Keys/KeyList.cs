@@ -28,7 +28,8 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         await using var ownsOutput = output.ConfigureAwait(false);
         var json = new Utf8JsonWriter(output, OutputFormat.WriterOptions(isIndented: true));
         await using var ownsJson = json.ConfigureAwait(false);
-        var (count, printed) = (-1L, 0L);
+        var count = -1L;
+        var printed = 0L;
         await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
         {
             if (count < 0)
@@ -76,7 +77,8 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         var table = options.IsKeysOnly
             ? Terminal.Table("KEY", "REVISION", "VERSION", "LEASE")
             : Terminal.Table("KEY", "VALUE", "REVISION", "VERSION", "LEASE");
-        var (count, printed) = (0L, 0L);
+        var count = 0L;
+        var printed = 0L;
         var limited = options with { Limit = options.Limit ?? TableRowsMax };
         await foreach (var page in client.PagesAsync(range, limited, cancel).ConfigureAwait(false))
         {

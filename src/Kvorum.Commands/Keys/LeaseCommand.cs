@@ -100,7 +100,9 @@ internal static class LeaseCommand
 
     private static Command KeepAlive()
     {
-        var (id, output, client) = (LeaseText.Argument(), OutputFormat.Option(), new ClientOptions());
+        var id = LeaseText.Argument();
+        var output = OutputFormat.Option();
+        var client = new ClientOptions();
         var once = new Option<bool>("--once") { Description = "Renew once and exit." };
         var command = new Command("keep-alive", "Renew a lease until Ctrl-C. Exits with 3 if it has expired.")
         {
@@ -120,7 +122,8 @@ internal static class LeaseCommand
     public static async Task RenewAsync(
         KvorumClient cluster, long lease, string format, bool isOnce, CancellationToken stop)
     {
-        var (renewed, left) = (Stopwatch.StartNew(), TimeSpan.Zero);
+        var renewed = Stopwatch.StartNew();
+        var left = TimeSpan.Zero;
         while (true)
         {
             var asked = Stopwatch.StartNew();

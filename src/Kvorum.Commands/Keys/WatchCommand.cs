@@ -76,7 +76,8 @@ internal static class WatchCommand
     /// <summary>Reports disconnects and reconnects on stderr, which the watch itself would hide.</summary>
     private static async Task TellBreaksAsync(KvorumClientOptions options, Watcher watcher, CancellationToken end)
     {
-        var (wasConnected, told) = (true, Array.Empty<string>());
+        var wasConnected = true;
+        var told = Array.Empty<string>();
         using var timer = new PeriodicTimer(BreakTold);
         while (await timer.WaitForNextTickAsync(end).ConfigureAwait(false))
         {

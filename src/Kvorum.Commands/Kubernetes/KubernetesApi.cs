@@ -114,7 +114,8 @@ internal sealed class KubernetesApi : IDisposable
     /// </summary>
     private Task<JsonNode?> ReplaceAsync(JsonNode set, string field, JsonNode value, CancellationToken cancel)
     {
-        var (name, generation) = ($"{set["metadata"]?["name"]}", (long?)set["metadata"]?["generation"]);
+        var name = $"{set["metadata"]?["name"]}";
+        var generation = (long?)set["metadata"]?["generation"];
         var patch = new JsonArray(
             new JsonObject { ["op"] = "test", ["path"] = "/metadata/generation", ["value"] = generation },
             new JsonObject { ["op"] = "replace", ["path"] = field, ["value"] = value });

@@ -54,7 +54,8 @@ internal static class RolloutCommand
 
             if (message != last)
             {
-                Console.WriteLine(last = message);
+                last = message;
+                Console.WriteLine(message);
             }
         }
     }

@@ -27,11 +27,13 @@ internal abstract record RolloutStep
     /// <param name="found">The pods by ordinal, with null for one that does not exist.</param>
     public static RolloutStep Of(JsonNode set, IReadOnlyList<JsonNode?> found, DateTimeOffset now)
     {
-        var (revision, isOnDelete) = ((string?)set["status"]?["updateRevision"], UpdateStrategy.IsOnDelete(set));
+        var revision = (string?)set["status"]?["updateRevision"];
+        var isOnDelete = UpdateStrategy.IsOnDelete(set);
         var pods = found.Select(pod => pod is null ? null : new MemberPod(pod, now)).ToArray();
         var byIsUpdated = pods.OfType<MemberPod>().Where(pod => !pod.IsTerminating)
             .ToLookup(pod => pod.Revision == revision);
-        var (updated, outdated) = (byIsUpdated[true].ToArray(), byIsUpdated[false].ToArray());
+        var updated = byIsUpdated[true].ToArray();
+        var outdated = byIsUpdated[false].ToArray();
         if (outdated.Any(pod => pod.IsReady && WouldSkipRestore(set, pod)))
         {
             return isOnDelete

@@ -117,7 +117,8 @@ internal static class LabCommand
         var number = amount?.Argument();
         return Fault(kind, description, [from, to, number], async (parsed, lab, lasts, cancel) =>
         {
-            var (sends, hears) = (parsed.GetRequiredValue(from), parsed.GetRequiredValue(to));
+            var sends = parsed.GetRequiredValue(from);
+            var hears = parsed.GetRequiredValue(to);
             var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
             var needsAll = sends == Everybody || hears == Everybody;
             var all = needsAll ? await NamesAsync(lab, cancel).ConfigureAwait(false) : [];

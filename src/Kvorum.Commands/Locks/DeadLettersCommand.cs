@@ -22,7 +22,8 @@ internal static class DeadLettersCommand
     {
         var name = Name();
         var limit = Numbers.Option("--limit", 1, LimitMax);
-        (limit.Description, limit.HelpName) = ("The most dead letters to show. [default: 100]", "COUNT");
+        limit.Description = "The most dead letters to show. [default: 100]";
+        limit.HelpName = "COUNT";
         var command = new Command("list", "Show a queue's dead letters with their attempts and values.")
         {
             name, limit,
@@ -30,7 +31,8 @@ internal static class DeadLettersCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var keys = new QueueKeys(parsed.GetRequiredValue(name));
-            var (shown, letters) = ((int)(parsed.GetValue(limit) ?? 100), new List<KeyValue>());
+            var shown = (int)(parsed.GetValue(limit) ?? 100);
+            var letters = new List<KeyValue>();
             var options = new ListOptions { Limit = shown + 1, SkipsCount = true };
             var pages = cluster.PagesAsync(KeyRange.Prefix(keys.Dead), options, cancel);
             await foreach (var page in pages.ConfigureAwait(false))
@@ -69,7 +71,8 @@ internal static class DeadLettersCommand
         };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var (keys, named) = (new QueueKeys(parsed.GetRequiredValue(name)), parsed.GetValue(ids) ?? []);
+            var keys = new QueueKeys(parsed.GetRequiredValue(name));
+            var named = parsed.GetValue(ids) ?? [];
             if (parsed.GetValue(all) == named.Length > 0)
             {
                 throw new CommandFailedException(ExitCode.Usage, "Expected either IDs of dead letters or --all.");
@@ -163,14 +166,23 @@ internal static class DeadLettersCommand
     private static async Task<(long Requeued, long Gone)> RequeueAsync(
         KvorumClient cluster, QueueKeys keys, IAsyncEnumerable<Bytes> letters, CancellationToken cancel)
     {
-        var (writer, requeued, gone) = (new QueueWriter(cluster, keys), 0L, 0L);
+        var writer = new QueueWriter(cluster, keys);
+        var requeued = 0L;
+        var gone = 0L;
         try
         {
             await foreach (var key in letters.ConfigureAwait(false))
             {
                 var isRequeued = await cluster.GetAsync(key, options: null, cancel).ConfigureAwait(false) is { } letter
                     && await writer.RequeueAsync(letter, cancel).ConfigureAwait(false);
-                _ = isRequeued ? requeued++ : gone++;
+                if (isRequeued)
+                {
+                    requeued++;
+                }
+                else
+                {
+                    gone++;
+                }
             }
         }
         catch (KvorumClientException) when (requeued > 0)

@@ -82,7 +82,8 @@ internal static class ListingCommands
             Arity = ArgumentArity.ZeroOrOne,
         };
         var limit = Numbers.Option("--limit", 1, 10_000);
-        (limit.Description, limit.HelpName) = ("The most names to show. [default: 100]", "COUNT");
+        limit.Description = "The most names to show. [default: 100]";
+        limit.HelpName = "COUNT";
         var cursor = new Option<string?>("--cursor")
         {
             Description = "Continue an incomplete listing, with the text that it printed.",

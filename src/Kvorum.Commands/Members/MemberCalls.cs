@@ -93,27 +93,35 @@ internal sealed class MemberCalls(KvorumClient cluster)
         RestResponse answer, CancellationToken cancel)
     {
         var report = MembersAnswer.Parse(answer.Body);
-        if (report.Members.FirstOrDefault(member => member.IsLeader) is { EntriesBehind: null } leader
-            && MemberUrls.Of(leader, report, cluster.Options.Endpoints) is var urls
-            && cluster.Options.SafeAmong(urls) is [_, ..]
-            && await MemberUrls.AskAsync(cluster.Options, leader, urls, AskAsync, found => found is not null, cancel)
-                .ConfigureAwait(false) is { } fromLeader)
+        if (report.Members.FirstOrDefault(member => member.IsLeader) is not { EntriesBehind: null } leader)
         {
-            return fromLeader;
+            return (report, answer.Body);
         }
 
-        return (report, answer.Body);
+        var urls = MemberUrls.Of(leader, report, cluster.Options.Endpoints);
+        if (cluster.Options.SafeAmong(urls) is [])
+        {
+            return (report, answer.Body);
+        }
+
+        var fromLeader = await MemberUrls
+            .AskAsync(cluster.Options, leader, urls, AskAsync, found => found is not null, cancel)
+            .ConfigureAwait(false);
+        return fromLeader ?? (report, answer.Body);
 
         // Verify who responds: from this machine, an advertised URL may lead to another cluster or program.
         async Task<(MembersReport, byte[])?> AskAsync(Uri url, CancellationToken stop)
         {
             try
             {
-                return await AskOneAsync(url, AskLeaderMax, stop).ConfigureAwait(false) is { Body: var body }
-                    && MembersReport.Parse(body) is var found
-                    && found.ClusterId == report.ClusterId && found.Leader == found.Node
-                    ? (found, body)
-                    : null;
+                var reply = await AskOneAsync(url, AskLeaderMax, stop).ConfigureAwait(false);
+                if (reply is not { Body: var body })
+                {
+                    return null;
+                }
+
+                var found = MembersReport.Parse(body);
+                return found.ClusterId == report.ClusterId && found.Leader == found.Node ? (found, body) : null;
             }
             catch (FormatException)
             {

@@ -66,7 +66,8 @@ internal static class MemberCommand
         command.Add(staysLearner);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
-            var (node, peerUrl) = (MemberName(parsed, name), place.PeerUrl(parsed));
+            var node = MemberName(parsed, name);
+            var peerUrl = place.PeerUrl(parsed);
             var isLearner = parsed.GetValue(staysLearner);
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), isLearner);
             var answer = await calls.ChangeAsync(HttpMethod.Post, "/v1/members", common.IsDryRun(parsed), body, cancel)
@@ -136,7 +137,9 @@ internal static class MemberCommand
         place.AddTo(command);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
-            var (gone, node, peerUrl) = (MemberName(parsed, old), MemberName(parsed, name), place.PeerUrl(parsed));
+            var gone = MemberName(parsed, old);
+            var node = MemberName(parsed, name);
+            var peerUrl = place.PeerUrl(parsed);
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), staysLearner: false);
             var answer = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(gone, "replace"), common.IsDryRun(parsed), body, cancel)
@@ -171,7 +174,8 @@ internal static class MemberCommand
         var command = new Command("update", "Announce a member's new peer URL before its restart.") { name, peerUrl };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var (node, url) = (MemberName(parsed, name), PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl)));
+            var node = MemberName(parsed, name);
+            var url = PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl));
             var (report, _) = await new MemberCalls(cluster).ListAsync(cancel).ConfigureAwait(false);
             var member = report.Find(node) ?? throw new CommandFailedException(
                 ExitCode.Failed, $"Member: expected the name of a member, found '{node}'.");

@@ -63,7 +63,8 @@ internal sealed class MemberOptions
         }
 
         var after = isWaiting && wait is not null ? await wait().ConfigureAwait(false) : null;
-        if (parsed.Format() is not OutputFormat.Table and var format)
+        var format = parsed.Format();
+        if (format != OutputFormat.Table)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, after));
             return ExitCode.Done;
@@ -77,7 +78,8 @@ internal sealed class MemberOptions
     private static int PrintDryRun(ParseResult parsed, byte[] answer)
     {
         var refusal = NodeResponse.Read<ChangeResult>(answer).Refusal;
-        if (parsed.Format() is not OutputFormat.Table and var format)
+        var format = parsed.Format();
+        if (format != OutputFormat.Table)
         {
             OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));
         }

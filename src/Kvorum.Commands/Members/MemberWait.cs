@@ -132,7 +132,8 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     {
         if (state != _said && (_said.Length == 0 || _clock.Elapsed - _saidAt > RepeatAfter))
         {
-            (_said, _saidAt) = (state, _clock.Elapsed);
+            _said = state;
+            _saidAt = _clock.Elapsed;
             Console.Error.WriteLine(state);
         }
     }

@@ -30,7 +30,8 @@ internal static class PruneCommand
             string[] unwanted =
                 [.. parsed.GetRequiredValue(names).Select(name => OptionText.Read(names.Name, name, SettingText.Name))];
             var (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
-            var (removed, isDryRun) = (Plan(report, unwanted), parsed.GetValue(dryRun));
+            var removed = Plan(report, unwanted);
+            var isDryRun = parsed.GetValue(dryRun);
 
             // Not an error: a repeated run, and the Helm chart, name nodes that are already gone.
             string[] skipped = [.. unwanted.Except(removed)];
@@ -90,7 +91,8 @@ internal static class PruneCommand
     private static async Task<MembersReport> RemoveAsync(
         MemberCalls calls, string[] plan, int done, CancellationToken cancel)
     {
-        var (name, isAccepted) = (plan[done], false);
+        var name = plan[done];
+        var isAccepted = false;
         try
         {
             await calls.ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(name), isDryRun: false, null, cancel)
