@@ -6,8 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// --auto-join: compares this node with the cluster that runs at the peer URLs of its initial cluster. Every response
-/// comes from a linearizable read, so the first one decides.
+/// Implements --auto-join: looks for a running cluster at the initial cluster's peer URLs, and checks this node's
+/// membership in it. Every response comes from a linearizable read, so the first one is enough.
 /// </summary>
 /// <remarks>
 /// Without a response, a node starts as an initial member. That cannot split a cluster, because a new cluster elects a
@@ -17,10 +17,15 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
 {
     private const string Root = $"http://any{MemberDirectory.MemberDomain}";
 
-    /// <summary>Members without a quorum respond late, which would delay every new cluster.</summary>
+    /// <summary>
+    /// The timeout for finding a running cluster. It is short, because members without a quorum respond late, which
+    /// would delay every new cluster.
+    /// </summary>
     private static readonly TimeSpan FirstLookTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>The identity of a node without data; null if no cluster responds.</summary>
+    /// <summary>
+    /// Gets an identity for a node without data, joining the cluster if necessary; null if no cluster responds.
+    /// </summary>
     /// <exception cref="IOException">The cluster refuses this node.</exception>
     public async Task<MemberNote?> TryJoinAsync(CancellationToken cancel)
     {
@@ -41,8 +46,8 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     }
 
     /// <summary>
-    /// Waits until that is known. A node is obsolete if its cluster has removed it, or if it holds nothing and waits
-    /// for a cluster that will not form.
+    /// Waits until it can decide whether this node is obsolete: either its cluster has removed it, or it has no data
+    /// and waits for a cluster that will never form.
     /// </summary>
     public async Task<bool> IsObsoleteAsync(MemberNote own, Func<NodeStatus> status, CancellationToken cancel)
     {
@@ -51,7 +56,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             return true; // The initial cluster has changed since the first start.
         }
 
-        // A response may show a change that is not committed yet, so it takes two.
+        // A response may show an uncommitted change, so require two consecutive responses that agree.
         var wasMissing = false;
         var id = own.Node.ToString("x16", null);
         while (true)
@@ -60,7 +65,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
                 .ConfigureAwait(false);
             if (found is var (_, cluster, removed))
             {
-                // Absence alone proves nothing: a cluster that was founded again has the same id.
+                // Absence from the members is not enough, because a recreated cluster has the same id.
                 var isMissing = cluster.ClusterId == own.ClusterId
                     ? cluster.Members.All(member => member.Node != own.Node) && (removed.Contains(id) || IsEmpty())
                     : IsEmpty();

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 /// <summary>Asks peer URLs for the facts that <see cref="IdentityRule"/> needs.</summary>
 internal static class IdentityProbe
 {
-    /// <returns>Those that responded. An address is asked once, for its first contact.</returns>
+    /// <returns>The nodes that responded. A URL that several contacts share is queried only for the first.</returns>
     /// <param name="cancel">Ends the wait; those that have responded by then are still returned.</param>
     public static async Task<Respondent[]> AskAsync(
         OwnIdentity own, IEnumerable<Contact> contacts, LiveCredentials tls, CancellationToken cancel)
@@ -14,7 +14,7 @@ internal static class IdentityProbe
         return [.. (await Task.WhenAll(questions).ConfigureAwait(false)).OfType<Respondent>()];
     }
 
-    /// <returns>Null if the node does not tell. On a peer port, it tells only after a linearizable read.</returns>
+    /// <returns>Null if the request fails. A peer port responds only after a linearizable read.</returns>
     public static async Task<IReadOnlyList<ServerMember>?> TryReadMembersAsync(
         HttpClient http, string root, CancellationToken cancel)
     {

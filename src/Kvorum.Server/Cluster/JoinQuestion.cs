@@ -10,8 +10,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Asks members of a running cluster to add this node: one after the other, round after round, until one does or says
-/// why not.
+/// Asks a running cluster to add this node. It tries the members in turn, repeatedly, until one accepts or rejects it
+/// for good.
 /// </summary>
 internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimeProvider time)
 {
@@ -23,16 +23,18 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
         ? " Joining needs root: --root-password-file must hold its current password."
         : " Joining needs root: set --join-user and --join-password-file.";
 
-    /// <summary>What to write down: this node's id, the cluster's, and its members.</summary>
-    /// <exception cref="IOException">It was refused, or nobody answered in time.</exception>
+    /// <summary>Joins through the --join URLs, and returns the node id, cluster id and members to store.</summary>
+    /// <exception cref="IOException">The join was rejected, or no member responded in time.</exception>
     public async Task<MemberNote> AskAsync(ServerTls tls, CancellationToken cancel)
     {
         using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
         return await AskAsync(http, options.JoinUrls, root: null, cancel).ConfigureAwait(false);
     }
 
-    /// <param name="root">The start of each request's URL, if the client itself knows where to connect.</param>
-    /// <exception cref="IOException">It was refused, or nobody answered in time.</exception>
+    /// <param name="root">
+    /// The base URL for requests, if <paramref name="http"/> connects to a fixed peer; otherwise null.
+    /// </param>
+    /// <exception cref="IOException">The join was rejected, or no member responded in time.</exception>
     public async Task<MemberNote> AskAsync(
         HttpClient http, IReadOnlyList<Uri> urls, string? root, CancellationToken cancel)
     {
@@ -67,8 +69,8 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
         }
     }
 
-    /// <summary>Reads what a member told of its cluster, and of this node in it.</summary>
-    /// <exception cref="FormatException">The answer is none of a Kvorum node.</exception>
+    /// <summary>Parses a member list response into this node's identity.</summary>
+    /// <exception cref="FormatException">The response is not from a Kvorum node.</exception>
     public static MemberNote Read(string answer, string name, Uri own)
     {
         try
@@ -77,7 +79,7 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
             var report = MembersReport.Parse(body);
             var members = MembersOf(report);
 
-            // One that was added by its address alone has no name until it starts: it goes by its id.
+            // A member added by URL alone is listed under its id until it starts and publishes its name.
             var unnamed = members.FindIndex(member =>
                 member.PeerUrl == own && member.Name == member.Node.ToString("x16", CultureInfo.InvariantCulture));
             if (unnamed >= 0 && members.All(member => member.Name != name))
@@ -120,7 +122,7 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
         {
             using var content = new ByteArrayContent(body);
             content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
-            // Below the path of an embedded node.
+            // Keep the URL's path, which is an embedded node's route prefix.
             var members = new Uri($"{root ?? url.AbsoluteUri.TrimEnd('/')}/v1/members");
             using var response = await http.PostAsync(members, content, cancel).ConfigureAwait(false);
             var answer = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
@@ -132,7 +134,8 @@ internal sealed class JoinQuestion(ServerOptions options, ILogger logger, TimePr
             }
 
             var detail = MemberClient.DetailOf(answer, status) + (status is 401 or 403 ? LoginAdvice : "");
-            var isRefused = MemberClient.FieldOf(answer, "type") == Problem.ChangeRefused.Type; // Perhaps soon.
+            // A refused membership change may be possible soon, so it is retried.
+            var isRefused = MemberClient.FieldOf(answer, "type") == Problem.ChangeRefused.Type;
             return isRefused || status is 429 or 500 or 503
                 ? (null, detail)
                 : throw new IOException($"{Flag}: {url} refused node {options.Name}: {detail}");

@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// <summary>HTTP clients for requests to other members, and the wording of their failures.</summary>
 internal static class MemberClient
 {
-    /// <summary>For client ports.</summary>
+    /// <summary>Creates a handler for requests to client ports.</summary>
     public static SocketsHttpHandler NewHandler(ServerTls tls) => new()
     {
         AllowAutoRedirect = false,
@@ -17,7 +17,7 @@ internal static class MemberClient
         ConnectCallback = ConnectAsync,
     };
 
-    /// <param name="login">Its join user is sent with every request, if there is a password.</param>
+    /// <param name="login">If it has a join password, every request carries the join credentials.</param>
     public static HttpClient Create(HttpMessageHandler handler, AuthOptions? login = null)
     {
         var http = new HttpClient(handler)
@@ -34,8 +34,8 @@ internal static class MemberClient
         return http;
     }
 
-    /// <summary>For peer ports.</summary>
-    /// <param name="connect">Takes the host of the request.</param>
+    /// <summary>Creates a handler for requests to peer ports.</summary>
+    /// <param name="connect">Opens a connection, given the request's host.</param>
     public static SocketsHttpHandler NewPeerHandler(Func<string, CancellationToken, ValueTask<Stream>> connect) => new()
     {
         AllowAutoRedirect = false,
@@ -44,7 +44,7 @@ internal static class MemberClient
         ConnectCallback = (connection, cancel) => connect(connection.DnsEndPoint.Host, cancel),
     };
 
-    /// <summary>Why there was no answer: of a failed handshake, its reason.</summary>
+    /// <summary>Describes why a request got no response, including the reason for a failed handshake.</summary>
     public static string ProblemOf(Exception error) => error switch
     {
         { InnerException: PeerHttpException cause } => cause.Message,
@@ -53,7 +53,7 @@ internal static class MemberClient
         _ => SocketText.Of(error),
     };
 
-    /// <summary>The words of a refusal, or its status.</summary>
+    /// <summary>Returns the detail text of an error response, or else its HTTP status.</summary>
     public static string DetailOf(string answer, int status) => FieldOf(answer, "detail") ?? $"HTTP status {status}";
 
     /// <summary>A member of the problem details in a response; null if it has none.</summary>
@@ -76,7 +76,8 @@ internal static class MemberClient
         try
         {
             await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
-            _ = socket.RemoteEndPoint; // Fails after a reset. The handler reads it too, but does not wrap that error.
+            // This throws after a reset. The handler reads the property too, but would not wrap the exception.
+            _ = socket.RemoteEndPoint;
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch

@@ -4,21 +4,25 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Looks now and then whether the cluster still has this node, and whether it knows the right addresses of it.
+/// Periodically checks that this node is still a member, and that the membership lists its current addresses.
 /// </summary>
 internal sealed class MembershipWatch(
     IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> thoseWhoDisown, ILogger logger,
     TimeProvider time)
 {
-    /// <summary>A parent process of any release recognizes a removed node by this in its output.</summary>
+    /// <summary>The text by which a parent process of any release recognizes a removed node's output.</summary>
     public const string RemovedText = "was removed from cluster";
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>A node that removed itself goes on for a while, so that the others hear of it.</summary>
+    /// <summary>
+    /// How long a node keeps running after its log records its removal, so that the others learn of it.
+    /// </summary>
     private static readonly TimeSpan RemovedFor = TimeSpan.FromSeconds(1);
 
-    /// <summary>A peer may not have heard yet of a node just added: only refusals that last count.</summary>
+    /// <summary>
+    /// How long peers must reject this node before it counts as removed. A peer may not yet know of a newly added node.
+    /// </summary>
     private static readonly TimeSpan DisownedFor = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan TellAgainMax = TimeSpan.FromSeconds(30);
@@ -31,29 +35,33 @@ internal sealed class MembershipWatch(
     private int _noteFormat = Kv.ClusterVersion.Initial;
 
     /// <summary>
-    /// The current membership has had this process's peer URL. A later change is an operator's 'member update' ahead of
-    /// a restart, and must stay: peers may have no other way to find the restarted node.
+    /// Whether the current membership has listed this process's peer URL. Any later change is an operator's 'member
+    /// update' ahead of a restart, and must not be reverted: peers may have no other way to find the restarted node.
     /// </summary>
     private volatile bool _isPeerUrlPublished;
     private TimeSpan _tellAgainAfter = TimeSpan.Zero;
 
-    /// <summary>For calls to a peer port.</summary>
+    /// <summary>The credentials for requests to peer ports.</summary>
     public LiveCredentials Tls { get; init; } = LiveCredentials.None;
 
-    /// <summary>Ends when this node is no member any more, with a message for people.</summary>
+    /// <summary>Completes with an explanation when this node is no longer a member.</summary>
     public Task<string> Removed => _removed.Task;
 
-    /// <summary>Until then, this node replaces any other peer URL that the membership lists for it.</summary>
+    /// <summary>
+    /// Whether the membership has listed this node's peer URL. Until it has, the node overwrites any other URL there.
+    /// </summary>
     public bool IsPeerUrlPublished => _isPeerUrlPublished;
 
-    /// <summary>Sees every status, so that a 'member update' between two looks is not taken for an old URL.</summary>
+    /// <summary>
+    /// Observes every status change, so that a 'member update' between two polls is not mistaken for an outdated URL.
+    /// </summary>
     public void Follow(KvorumNode running) => _ = running.WaitForAsync(status => NotePeerUrl(running, status));
 
     public async Task RunAsync(CancellationToken stop)
     {
         while (!_removed.Task.IsCompleted)
         {
-            // A lone member cannot be removed, so it need not wake an idle process as often.
+            // A single member cannot be removed, so poll less often to let an idle process sleep.
             var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status && !IsToldWrong(status)
                 && _noteFormat >= status.RequiredVersion;
             await Task.Delay(isAlone ? 4 * Interval : Interval, time, stop).ConfigureAwait(false);
@@ -63,7 +71,10 @@ internal sealed class MembershipWatch(
         }
     }
 
-    /// <summary>An old machine stops serving as soon as it is told, before it can elect a leader with others.</summary>
+    /// <summary>
+    /// Stops serving as soon as a peer reports this node's removal, before it can elect a leader with other former
+    /// members.
+    /// </summary>
     public async Task FollowAsync(Task<string> removal, RequestGate gate, CancellationToken stop)
     {
         var peer = await removal.WaitAsync(stop).ConfigureAwait(false);
@@ -117,7 +128,7 @@ internal sealed class MembershipWatch(
             ? "With --auto-join, its next start deletes its data and joins as a new member."
             : $"To add it again as a new member, delete {options.DataPath} and start it with --join URL.");
 
-    /// <summary>Tells the cluster where this node is when the membership says otherwise.</summary>
+    /// <summary>Publishes this node's name and URLs if the membership lists different ones.</summary>
     private async Task TellAddressesAsync(CancellationToken stop)
     {
         NotePeerUrl(node, node.Status);
@@ -146,7 +157,10 @@ internal sealed class MembershipWatch(
         }
     }
 
-    /// <summary>Members that have swapped addresses would each wait for the other to give its address up.</summary>
+    /// <summary>
+    /// Clears this node's peer URL from another member that is still listed with it. Otherwise two members that swapped
+    /// addresses would wait for each other.
+    /// </summary>
     private async Task ReleaseOwnUrlAsync(MemberAddress own, CancellationToken stop)
     {
         if (Holder() is null)
@@ -172,10 +186,10 @@ internal sealed class MembershipWatch(
         var told = status.Members.FirstOrDefault(member => member.Node == node.Status.Node);
         if (told.Node == 0 || told.Address is not { } address)
         {
-            return false; // No member yet, or the whole cluster goes by its flags.
+            return false; // This node is not a member yet, or the cluster takes all addresses from flags.
         }
 
-        // Client URLs that were never told are told by every handshake.
+        // Missing client URLs need no update, because every handshake announces them.
         var own = OwnAddress();
         return address.Name != own.Name || address.PeerUrl != own.PeerUrl
             || (address.ClientUrls.Count > 0 && !address.ClientUrls.SequenceEqual(own.ClientUrls));

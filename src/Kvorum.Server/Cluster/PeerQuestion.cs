@@ -4,14 +4,14 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A node that was added before it starts reads the membership from the peer URLs that it was given, to learn its
+/// For a node that was added before its first start: reads the membership from the configured peer URLs, to learn the
 /// cluster's id and its own.
 /// </summary>
 internal sealed class PeerQuestion(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
 {
     private readonly RepeatedReason _failures = new(time);
 
-    /// <exception cref="IOException">This node is no member, or nobody answered in time.</exception>
+    /// <exception cref="IOException">This node is not a member, or no peer responded in time.</exception>
     public async Task<MemberNote> AskAsync(CancellationToken cancel)
     {
         var peers = options.InitialCluster.Where(member => member.Name != options.Name).ToArray();

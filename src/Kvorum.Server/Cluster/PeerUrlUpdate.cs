@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Updates the peer URL of a node that moved and hears no leader, through the client port of another member.
+/// Publishes the new peer URL of a node that moved and has no leader, through another member's client port.
 /// </summary>
 /// <remarks>
 /// Only for peers of releases 0.1 and 0.2; later ones reach this node on a reverse connection. Release 0.2 learns the
@@ -42,13 +42,14 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
         }
     }
 
-    /// <returns>Why it failed; null when the membership has the URL.</returns>
+    /// <returns>An error message; null once the membership has the URL.</returns>
     private async Task<string?> UpdateAsync(string clientUrl, CancellationToken stop)
     {
         var status = context.Status;
         try
         {
-            // Node ids follow from names, so another cluster at that URL may have a member with this id.
+            // Check the cluster id first. Node ids are derived from names, so another cluster may have a member with
+            // this id.
             using var http = context.NewMemberClient();
             var members = await http.GetStringAsync(new Uri($"{clientUrl}/v1/members"), stop).ConfigureAwait(false);
             var known = JoinQuestion.Read(members, context.Options.Name, _own);

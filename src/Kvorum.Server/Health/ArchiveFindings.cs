@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>An archive that fails, lags, depends on who leads, or is used by another cluster.</summary>
+/// <summary>
+/// Diagnoses an archive that fails, lags, is not available to every node, or is used by another cluster.
+/// </summary>
 internal static class ArchiveFindings
 {
     public const string IsFile = "is a file, not a directory";
@@ -9,7 +11,9 @@ internal static class ArchiveFindings
     public const string NoTls = "the TLS handshake failed";
     public const string NotServing = "the cluster does not confirm its state";
 
-    /// <summary>Followers also report it while the leader writes nothing.</summary>
+    /// <summary>
+    /// The code for a follower that sees no new archive files. A leader that writes none causes it too.
+    /// </summary>
     public const string NotShared = "archive-not-shared";
 
     private const string KeyOption = "--archive-key-file";

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Ways around authentication, and nodes that admit certificates which others refuse.</summary>
+/// <summary>Diagnoses ways to bypass authentication, and nodes that accept certificates which others reject.</summary>
 internal static class AuthFindings
 {
     private static readonly Finding[] Known =
@@ -28,7 +28,9 @@ internal static class AuthFindings
 
     public static IEnumerable<Finding> Of(Checkup checkup) => Bypasses(checkup).Concat(LaxerChecks(checkup));
 
-    /// <summary>One node that admits a certificate gives it all the data.</summary>
+    /// <summary>
+    /// Finds nodes with weaker certificate checks than the rest. One such node is enough to expose all data.
+    /// </summary>
     private static IEnumerable<Finding> LaxerChecks(Checkup checkup)
     {
         NodeReport[] nodes = [.. checkup.Answered.Select(node => node.Now).Where(node => node.TlsChecks is not null)];

@@ -3,7 +3,7 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Scheduled backups that fail or are late.</summary>
 internal static class BackupFindings
 {
-    /// <summary>Time to write a backup, which may exceed a short interval.</summary>
+    /// <summary>Extra time allowed for writing a backup, which may take longer than a short interval.</summary>
     private const long GraceSeconds = 60;
 
     public static IEnumerable<Finding> Of(Checkup checkup) => checkup.Answered.Select(Of).OfType<Finding>();

@@ -7,7 +7,10 @@ namespace Kvorum.Server.Monitoring;
 /// <summary>Reports certificates that have expired or soon will.</summary>
 internal static class CertificateExpiry
 {
-    /// <summary>Issuers of short-lived certificates renew them with a third or half of their lifetime left.</summary>
+    /// <summary>
+    /// Warnings start only in the last sixth of a lifetime, because short-lived certificates are normally renewed with
+    /// a third or half left.
+    /// </summary>
     private const int LifetimeParts = 6;
 
     private static readonly TimeSpan NoticeMax = TimeSpan.FromDays(28);
@@ -22,7 +25,8 @@ internal static class CertificateExpiry
         [
             (flags.Certificate, credentials.Own?.TargetCertificate),
             (flags.ClientCertificate, credentials.Client?.TargetCertificate),
-            (flags.TrustedCa, credentials.Roots?.MaxBy(root => root.NotAfter)), // Others may be left from a rotation.
+            // Check only the CA that expires last, because older ones may remain from a rotation.
+            (flags.TrustedCa, credentials.Roots?.MaxBy(root => root.NotAfter)),
         ];
         foreach (var (flag, certificate) in files)
         {

@@ -1,11 +1,11 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>What one look at a node told.</summary>
-/// <param name="Syncs">Null when it did not tell.</param>
-/// <param name="NotReady">The checks that fail, of those it makes of itself; null when none does.</param>
+/// <summary>The result of probing one node.</summary>
+/// <param name="Syncs">The node's log sync times; null if unavailable.</param>
+/// <param name="NotReady">The node's failing readiness checks; null if none fails.</param>
 internal sealed record NodeLook(NodeReport Report, SyncTimes? Syncs, string? NotReady)
 {
-    /// <summary>Reads the answer to <c>/readyz?verbose</c>; null when no check failed.</summary>
+    /// <summary>Extracts the failed checks from a <c>/readyz?verbose</c> response; null if there are none.</summary>
     public static string? FailedChecks(string answer)
     {
         const string Failed = "[-]";
@@ -14,40 +14,44 @@ internal sealed record NodeLook(NodeReport Report, SyncTimes? Syncs, string? Not
         return string.Join("; ", failed) is { Length: > 0 } text ? text : null;
     }
 
-    /// <summary>Whether both looked at the same node.</summary>
+    /// <summary>Whether both results are from the same node.</summary>
     public bool IsSame(NodeLook other) => Report.NodeId.Length > 0
         ? Report.NodeId == other.Report.NodeId
         : Report.Endpoint == other.Report.Endpoint;
 }
 
-/// <summary>What is known of one node after looking twice.</summary>
-/// <param name="Before">Null when it was not known yet.</param>
+/// <summary>Two consecutive probes of one node.</summary>
+/// <param name="Before">The first probe; null if it did not include this node.</param>
 internal sealed record NodeCheckup(NodeReport? Before, NodeReport Now)
 {
-    /// <summary>While it was looked at; null when it did not tell.</summary>
+    /// <summary>The log syncs between the two probes; null if unavailable.</summary>
     public SyncTimes? RecentSyncs { get; init; }
 
-    /// <summary>Since the node started.</summary>
+    /// <summary>The log syncs since the node started.</summary>
     public SyncTimes? AllSyncs { get; init; }
 
-    /// <summary>Why it does not serve, by its own checks; null when it does, or did not tell.</summary>
+    /// <summary>The failing readiness checks, if the node was not ready in both probes; otherwise null.</summary>
     public string? NotReady { get; init; }
 
     public string Name => Now.Title;
 
     public bool HasAnswered => Now.Problem is null;
 
-    /// <summary>What the second look has in common with the first: a moment is no finding.</summary>
+    /// <summary>
+    /// Whether a condition holds now and in the first probe, if that succeeded. This filters out transient states.
+    /// </summary>
     public bool IsLasting(Func<NodeReport, bool> holds) =>
         holds(Now) && (Before is not { Problem: null } || holds(Before));
 }
 
-/// <summary>What is known of a cluster after looking twice.</summary>
-/// <param name="Membership">Null when nobody told.</param>
-/// <param name="Seconds">Between the two looks.</param>
+/// <summary>Two consecutive probes of all nodes of a cluster.</summary>
+/// <param name="Membership">Null if no node reported it.</param>
+/// <param name="Seconds">The time between the two probes.</param>
 internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? Membership, double Seconds)
 {
-    /// <summary>Puts two looks together: what grows or stays tells more than what is.</summary>
+    /// <summary>
+    /// Pairs the results of two probes by node, so that trends and persistent states can be detected.
+    /// </summary>
     public static Checkup Of(
         IReadOnlyList<NodeLook> before, IReadOnlyList<NodeLook> now, MembersReport? membership, double seconds) =>
         new([.. now.Select(look => Join(before.FirstOrDefault(look.IsSame), look))], membership, seconds);
@@ -56,11 +60,13 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
 
     public ulong CommitIndex => Answered.Select(node => node.Now.CommitIndex).DefaultIfEmpty().Max();
 
-    /// <summary>The membership's word on a node; null when it has none.</summary>
+    /// <summary>Returns a node's entry in the membership; null if it has none.</summary>
     public MemberReport? MemberOf(NodeCheckup node) =>
         Membership?.Members.FirstOrDefault(member => member.Id == node.Now.NodeId);
 
-    /// <summary>A node that answers has a connection to this one: it runs, whatever we can reach.</summary>
+    /// <summary>
+    /// Whether a responding node is connected to this one, which shows that it runs even if we cannot reach it.
+    /// </summary>
     public bool IsHeard(NodeCheckup node) =>
         Answered.Any(other => other != node && other.Now.Connected.GetValueOrDefault(node.Now.Name));
 
@@ -68,6 +74,6 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
     {
         AllSyncs = now.Syncs,
         RecentSyncs = before?.Syncs is { } then ? now.Syncs?.Since(then) : null,
-        NotReady = before?.NotReady is not null ? now.NotReady : null, // A moment is no finding.
+        NotReady = before?.NotReady is not null ? now.NotReady : null, // Ignore a transient failure.
     };
 }

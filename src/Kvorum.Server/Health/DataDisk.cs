@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 /// <summary>The file system that holds the node's data.</summary>
 internal static class DataDisk
 {
-    /// <summary>Bytes this process may still write there; null when the system does not say.</summary>
+    /// <summary>Returns the free bytes available to this process; null if unknown.</summary>
     public static long? FreeBytes(string path)
     {
         try

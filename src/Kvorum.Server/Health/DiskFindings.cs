@@ -1,15 +1,15 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Room and speed: alarms, full disks, slow syncs.</summary>
+/// <summary>Diagnoses storage problems: alarms, full disks and slow syncs.</summary>
 internal static class DiskFindings
 {
     public const string FreeSpace =
         "Free space on that file system; the node resumes automatically. Never delete files in the data directory.";
 
-    /// <summary>Fewer syncs say nothing about a disk.</summary>
+    /// <summary>The minimum number of syncs needed to judge a disk.</summary>
     private const int SyncsMin = 20;
 
-    /// <summary>Of the quota, in percent.</summary>
+    /// <summary>The percentage of the quota above which a finding is reported.</summary>
     private const int QuotaPercentMax = 90;
 
     public static IEnumerable<Finding> Of(Checkup checkup)
@@ -55,7 +55,7 @@ internal static class DiskFindings
         }
     }
 
-    /// <summary>The earliest forecast of each kind, where it is too far off to be a finding.</summary>
+    /// <summary>Describes the earliest quota and disk forecasts, if they are too distant to be findings.</summary>
     public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Answered
         .SelectMany(node => new[] { ("quota", node.Now.SelfCheck?.Quota), ("disk", node.Now.SelfCheck?.Disk) }
             .Where(one => one.Item2 is not null).Select(one => (Kind: one.Item1, Forecast: one.Item2!, node.Name)))
@@ -83,8 +83,8 @@ internal static class DiskFindings
             : null;
 
     /// <summary>
-    /// Without room for another segment of its log a node takes no more entries. A snapshot is about as large as the
-    /// store, and the one before it stays until the new one is whole.
+    /// Checks the free disk space. Without space for another log segment, a node accepts no entries. A snapshot needs
+    /// about the store's size, because the previous one is kept until the new one is complete.
     /// </summary>
     private static Finding? Room(NodeCheckup node) => node.Now.DiskFreeBytes switch
     {
@@ -111,7 +111,9 @@ internal static class DiskFindings
         $"At the growth rate of the last {TimeText.Of(forecast.WindowSeconds)}, {what} will be full in about "
             + $"{TimeText.Of(forecast.FullInSeconds)}.";
 
-    /// <summary>Syncs of long ago count only for a node that does not check its disk itself.</summary>
+    /// <summary>
+    /// Checks recent syncs for slowness. Syncs since the start are used only for a node without a self-check.
+    /// </summary>
     private static Finding? Syncs(Checkup checkup, NodeCheckup node) => node switch
     {
         { RecentSyncs: { Count: >= SyncsMin } recent } =>

@@ -1,6 +1,9 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>For a command aimed at an application's own port, which has a prefix and often no gRPC.</summary>
+/// <summary>
+/// Advice for a command that was pointed at an embedding application's port, which has a route prefix and often no
+/// gRPC.
+/// </summary>
 internal static class EmbeddedAdvice
 {
     public const string Text =

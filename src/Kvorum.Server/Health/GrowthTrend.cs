@@ -13,7 +13,7 @@ internal sealed class GrowthTrend
 
     private readonly Window[] _windows = [new(15), new(15 * 60), new(6 * 3600)];
 
-    /// <param name="second">Of a monotonic clock.</param>
+    /// <param name="second">The sample's time, in seconds of a monotonic clock.</param>
     /// <param name="room">The bytes that remain.</param>
     /// <returns>The earliest forecast that is due, else that of the longest window with growth.</returns>
     public Forecast? Add(long second, long used, long room)
@@ -25,7 +25,9 @@ internal sealed class GrowthTrend
 
     private sealed class Window(int periodSeconds)
     {
-        /// <summary>Oldest first. The last is the current period's, which may still fall and so is not used.</summary>
+        /// <summary>
+        /// The lowest use in each period, oldest first. The current period's may still fall, so forecasts ignore it.
+        /// </summary>
         private readonly List<long> _lows = [];
         private long _period;
 
@@ -34,7 +36,7 @@ internal sealed class GrowthTrend
             var period = second / periodSeconds;
             if (period > _period + 1)
             {
-                _lows.Clear(); // The process did not run.
+                _lows.Clear(); // Samples are missing because the process was paused.
             }
 
             if (period != _period || _lows.Count == 0)

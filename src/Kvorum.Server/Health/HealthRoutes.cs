@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server;
 
 /// <summary>
-/// /health in etcd's shape; /livez and /readyz as text, with one line per check when asked by ?verbose.
+/// Serves /health in etcd's JSON format, and /livez and /readyz as text, with one line per check for ?verbose.
 /// </summary>
 internal static class HealthRoutes
 {
@@ -28,7 +28,7 @@ internal static class HealthRoutes
         ];
     }
 
-    /// <summary>All checks together, and some of them each alone, as in etcd.</summary>
+    /// <summary>Creates a route for all checks together and, as in etcd, sub-routes for individual checks.</summary>
     private static IEnumerable<FixedRoute> Checks(
         string name, Func<CancellationToken, Task<HealthCheck[]>> checksAsync, string[] alone)
     {
@@ -45,14 +45,14 @@ internal static class HealthRoutes
             {
                 var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
 
-                // A node that has stopped does not get as far as the one that was asked for.
+                // A stopped node fails before it reaches the requested check, so report the checks that ran.
                 var found = Array.FindAll(checks, check => check.Name == one);
                 await AnswerAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
             });
         }
     }
 
-    /// <summary>etcd's /health: a JSON object with "health" as a string, and the reason when it is not well.</summary>
+    /// <summary>etcd's /health: a JSON object with "health" as a string, and the reason for a failure.</summary>
     private static async Task HealthAsync(HttpContext request, Readiness readiness)
     {
         if (readiness.Alarm(request.Request.Query["exclude"]) is { } alarm)
@@ -62,7 +62,7 @@ internal static class HealthRoutes
             return;
         }
 
-        // Serializable, in etcd's word: only whether this node answers, with or without the others.
+        // As in etcd, serializable=true checks only this node, and needs no quorum.
         var checks = request.Request.Query["serializable"] == "true"
             ? readiness.Serving()
             : await readiness.ReadyAsync(request.RequestAborted).ConfigureAwait(false);

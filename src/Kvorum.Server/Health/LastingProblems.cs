@@ -3,11 +3,15 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server.Monitoring;
 
-/// <summary>The problems that show in a node's last few seconds. An election is too short to be one.</summary>
+/// <summary>
+/// Finds problems that persisted over a node's last few seconds. A normal election is too short to count.
+/// </summary>
 /// <param name="samples">One per second, oldest first.</param>
 internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong, string> nameOf, long electionTimeoutMs)
 {
-    /// <summary>Errors in fewer of the seconds can be the effect of a single election or burst.</summary>
+    /// <summary>
+    /// Errors must occur in at least this many seconds. Fewer could result from a single election or burst.
+    /// </summary>
     private const int ErrorSecondsMin = 3;
 
     private readonly NodeStatus _then = samples[0].Status;
@@ -79,8 +83,8 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
     }
 
     /// <summary>
-    /// If the samples begin without a leader or a state, and the node has kept the leader that it found, earlier
-    /// failures do not count. Probes cause them after every start, and while a new member receives its snapshot.
+    /// Counts the seconds in which requests failed. Failures before the node first had a leader and a state are ignored
+    /// if it has had a leader since: probes cause them after every start, and while a new member receives its snapshot.
     /// </summary>
     private int SecondsFailing()
     {
@@ -128,7 +132,10 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
         ? new Finding(Severity.Weak, "no-vote", $"{Name} is running but does not vote.", NodeFindings.RegainVote)
         : null;
 
-    /// <summary>A second counts if slow syncs ended in it, or one was in progress at its end.</summary>
+    /// <summary>
+    /// Reports a disk that was slow in nearly every second. A second counts if slow syncs ended in it, or one was still
+    /// running at its end.
+    /// </summary>
     private Finding? SlowDisk()
     {
         var syncs = samples[^1].Syncs.Since(samples[0].Syncs);

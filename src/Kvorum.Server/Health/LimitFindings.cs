@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Limits of the system that a node is about to reach. Only the node itself sees them.</summary>
+/// <summary>
+/// Diagnoses operating system limits that a node is about to reach. Only the node itself can see them.
+/// </summary>
 internal static class LimitFindings
 {
     private const int ConnectionsPercentMax = 90;

@@ -1,9 +1,9 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Redis mirrors that are not what their nodes are.</summary>
+/// <summary>Diagnoses Redis mirrors that are stalled, lag, or differ from their node.</summary>
 internal static class MirrorFindings
 {
-    /// <summary>Revisions; fewer are on their way in a cluster that works hard.</summary>
+    /// <summary>The smallest lag to report, in revisions. Less is normal in a busy cluster.</summary>
     public const long LagMin = 10_000;
 
     public static IEnumerable<Finding> Of(Checkup checkup) =>

@@ -1,9 +1,9 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Nodes that answer and are not as they should be.</summary>
+/// <summary>Diagnoses nodes that respond but are stopped, not voting, not ready, lagging or divergent.</summary>
 internal static class NodeFindings
 {
-    /// <summary>Entries; fewer are on their way in a cluster that works hard.</summary>
+    /// <summary>The smallest lag to report, in log entries. Less is normal in a busy cluster.</summary>
     public const ulong LagMin = 1_000;
 
     public const string RegainVote =
@@ -23,7 +23,7 @@ internal static class NodeFindings
                 continue;
             }
 
-            // Without a leader this is a reason for having none, and is told there.
+            // Without a leader, a node that cannot vote is reported as part of the quorum finding.
             if (node.Now is { MayVote: false, Leader: not null } && checkup.MemberOf(node) is { Kind: "voter" })
             {
                 yield return About(
@@ -61,7 +61,7 @@ internal static class NodeFindings
 
         var advanced = node.Before is { Problem: null } before && node.Now.AppliedIndex > before.AppliedIndex
             ? node.Now.AppliedIndex - before.AppliedIndex
-            : 0; // Less than before: it has restarted meanwhile.
+            : 0; // No progress, or the node has restarted.
         var isLearner = checkup.MemberOf(node) is { Kind: "learner" or "joining" };
         var who = $"{node.Name}{(isLearner ? ", a learner," : "")} is {lag:N0} entries behind";
         return advanced > 0
@@ -77,7 +77,7 @@ internal static class NodeFindings
                     + "persists, check its log.");
     }
 
-    /// <summary>Equal index, hence equal state: a difference is never a matter of waiting.</summary>
+    /// <summary>Finds nodes with different state hashes at the same log index, which lag cannot explain.</summary>
     private static IEnumerable<Finding> States(Checkup checkup) => checkup.Answered
         .Where(node => node.Now.StateHash.Length > 0 && node.Now.State != "Stopped")
         .GroupBy(node => node.Now.StateHashIndex)

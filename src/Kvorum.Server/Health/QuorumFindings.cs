@@ -1,13 +1,13 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Whether there is a majority that works: who is missing, who leads, who hears whom.</summary>
+/// <summary>Diagnoses the quorum: missing voters, the lack of a leader, and broken links.</summary>
 internal static class QuorumFindings
 {
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
         NodeCheckup[] silent = [.. checkup.Nodes.Where(node => !node.HasAnswered)];
 
-        // A process that hangs keeps its connections: where nobody leads, being connected proves nothing.
+        // A hung process keeps its connections, so without a leader a connection does not prove that a node works.
         var isLed = checkup.Answered.Any(node => node.Now.Leader is not null);
         NodeCheckup[] down = [.. silent.Where(node => !isLed || !checkup.IsHeard(node))];
         NodeCheckup[] voteless = [.. checkup.Answered.Where(node => IsVoter(checkup, node) && !CanVote(node))];
@@ -93,7 +93,7 @@ internal static class QuorumFindings
         };
     }
 
-    /// <returns>Null if all voters run and are connected, and still too few may vote.</returns>
+    /// <returns>The advice; null if all voters run and are connected but too few may vote.</returns>
     private static string? StepToQuorum(Checkup checkup, NodeCheckup[] missing, int needed)
     {
         string[] down =
@@ -174,7 +174,9 @@ internal static class QuorumFindings
         };
     }
 
-    /// <summary>Voters that hear no leader although there is one: connections may stand and carry nothing.</summary>
+    /// <summary>
+    /// Finds voters that know no leader although there is one, as when connections stay open but drop messages.
+    /// </summary>
     private static Finding? Deaf(Checkup checkup)
     {
         string[] deaf =
@@ -195,7 +197,7 @@ internal static class QuorumFindings
             : null;
     }
 
-    /// <summary>Two nodes that work, and no connection between them.</summary>
+    /// <summary>Finds pairs of running nodes that are not connected to each other.</summary>
     private static IEnumerable<Finding> Links(Checkup checkup)
     {
         NodeCheckup[] answered = [.. checkup.Answered.OrderBy(node => node.Name, StringComparer.Ordinal)];

@@ -18,14 +18,20 @@ internal sealed partial class SelfCheck(
     private readonly GrowthTrend _data = new();
     private readonly GrowthTrend _disk = new();
 
-    /// <summary>Counted in samples and not in time, so that a pause of this process accuses no other node.</summary>
+    /// <summary>
+    /// The window's length. It counts samples rather than time, so that a pause of this process is not blamed on other
+    /// nodes.
+    /// </summary>
     private readonly int _windowSamples = (int)Math.Max(5, 4 * (context.Options.ElectionTimeout / Interval));
 
     private volatile Sample[] _window = [];
     private volatile SelfReport _forecasts = SelfReport.Empty;
     private Dictionary<string, Finding> _logged = [];
 
-    /// <summary>Includes the present moment, so a problem is gone as soon as its cause is. Thread-safe.</summary>
+    /// <summary>
+    /// Returns the current report. It takes a fresh sample, so a problem disappears as soon as its cause does.
+    /// Thread-safe.
+    /// </summary>
     public SelfReport Report()
     {
         var own = StatusRoutes.OwnReport(context, sources, _forecasts);
@@ -75,7 +81,10 @@ internal sealed partial class SelfCheck(
         return found.OfType<Finding>();
     }
 
-    /// <summary>The log and history that the node can drop grow only for a while, so they are no trend.</summary>
+    /// <summary>
+    /// Forecasts when the quota and the disk will be full. The log and trimmable history are excluded, because their
+    /// growth is temporary.
+    /// </summary>
     private SelfReport Forecast(Sample sample, NodeReport own)
     {
         var second = (long)context.Time.GetElapsedTime(_startedAt).TotalSeconds;
@@ -84,7 +93,8 @@ internal sealed partial class SelfCheck(
         return new SelfReport(
             [],
             own.StoreBytesMax is { } quota ? _data.Add(second, used, quota - used) : null,
-            disk is { IsDue: false, WindowSeconds: <= 60 } ? null : disk); // Other programs' files come and go.
+            // Ignore a distant forecast from a one-minute trend, which other programs' temporary files can cause.
+            disk is { IsDue: false, WindowSeconds: <= 60 } ? null : disk);
     }
 
     private void Log(IReadOnlyList<Finding> problems)

@@ -1,9 +1,14 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>What works today and will not always: latency, clocks, versions, clear text, voters.</summary>
+/// <summary>
+/// Diagnoses risky configurations: high latency, clock skew, mixed versions, plaintext, and an even number of voters.
+/// </summary>
 internal static class SettingFindings
 {
-    /// <summary>Of the election timeout: 300 ms by default, and a margin for the measurement.</summary>
+    /// <summary>
+    /// The longest acceptable round trip, in percent of the election timeout: 300 ms by default, plus a margin for
+    /// measurement.
+    /// </summary>
     private const int RoundTripPercentMax = 32;
 
     private static readonly TimeSpan ClocksApartMax = TimeSpan.FromSeconds(1);
@@ -14,7 +19,8 @@ internal static class SettingFindings
 
     private static Finding? Latency(Checkup checkup)
     {
-        // A former leader's figures are old, but they are all there is when latency keeps deposing leaders.
+        // Use the stable leader's measurements. If latency keeps deposing leaders, fall back on former leaders' older
+        // ones.
         var leader = checkup.Answered.FirstOrDefault(
             node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
         var timeoutMs = checkup.Answered.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)
@@ -75,7 +81,7 @@ internal static class SettingFindings
             };
     }
 
-    /// <summary>The quicker answer tells the time more exactly.</summary>
+    /// <summary>Returns the probe with the shorter round trip, whose clock offset is more accurate.</summary>
     private static NodeReport Quicker(NodeCheckup node) =>
         node.Before is { Problem: null } before && before.RoundTrip < node.Now.RoundTrip ? before : node.Now;
 

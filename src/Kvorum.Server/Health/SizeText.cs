@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Numbers of bytes for people.</summary>
+/// <summary>Formats byte counts for display.</summary>
 internal static class SizeText
 {
-    /// <summary>"12.5 MiB".</summary>
+    /// <summary>Formats a size, such as "12.5 MiB".</summary>
     public static string Of(long bytes) => bytes switch
     {
         < 1 << 10 => string.Create(CultureInfo.InvariantCulture, $"{bytes} B"),

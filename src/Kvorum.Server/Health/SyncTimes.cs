@@ -5,23 +5,26 @@ namespace Kvorum.Server.Doctor;
 
 /// <summary>How long a node's log syncs took, as counted in its metrics.</summary>
 /// <param name="Buckets">
-/// Upper bound in seconds, and how many took no longer; bounds rise, the last is infinite.
+/// A cumulative histogram: ascending upper bounds in seconds, each with the number of syncs within it. The last bound
+/// is infinite.
 /// </param>
 internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buckets)
 {
     private const string Name = "kvorum_wal_sync_duration_seconds_bucket{le=\"";
 
-    /// <summary>Above a heartbeat's interval, every write feels it.</summary>
+    /// <summary>
+    /// The duration above which a sync is slow: a default heartbeat interval, which delays every write noticeably.
+    /// </summary>
     public const double SlowSeconds = 0.1;
 
-    /// <summary>One slow sync in so many is no finding.</summary>
+    /// <summary>A disk is slow if more than one in this many syncs is slow.</summary>
     private const int SlowOneIn = 20;
 
     public long Count => Buckets[^1].Count;
 
     public bool IsSlow => SlowerThan(SlowSeconds).Count * SlowOneIn > Count;
 
-    /// <summary>Of a node in this process.</summary>
+    /// <summary>Converts the histogram of a node in this process.</summary>
     public static SyncTimes Of(DurationHistogram syncs)
     {
         var bounds = DurationHistogram.BoundsMicroseconds;
@@ -37,8 +40,8 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
         return new SyncTimes(buckets);
     }
 
-    /// <summary>Reads the page at /metrics.</summary>
-    /// <returns>Null when it does not tell.</returns>
+    /// <summary>Parses the sync histogram from a /metrics response.</summary>
+    /// <returns>Null if it is missing or malformed.</returns>
     public static SyncTimes? Parse(string metrics)
     {
         var buckets = new List<(double, long)>();
@@ -61,13 +64,15 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
         return buckets.Count > 0 ? new SyncTimes(buckets) : null;
     }
 
-    /// <summary>What came since an earlier look; all of it when the node has restarted in between.</summary>
+    /// <summary>Returns the syncs since an earlier sample, or all of them if the node has restarted since.</summary>
     public SyncTimes Since(SyncTimes? before) =>
         before is null || before.Count > Count || before.Buckets.Count != Buckets.Count
             ? this
             : new SyncTimes([.. Buckets.Zip(before.Buckets, (now, then) => (now.Seconds, now.Count - then.Count))]);
 
-    /// <summary>How many took longer than a bound; the next higher one that is counted.</summary>
+    /// <summary>
+    /// Rounds a duration up to a bucket's bound, and returns the number of slower syncs with that bound.
+    /// </summary>
     public (long Count, double Seconds) SlowerThan(double seconds)
     {
         var (bound, count) = Buckets.First(bucket => bucket.Seconds >= seconds);

@@ -5,7 +5,7 @@ namespace Kvorum.Server;
 /// <summary>An accepted connection as a stream, for one writer at a time. Disposing aborts the connection.</summary>
 internal sealed class AcceptedStream(ConnectionContext connection) : Stream
 {
-#pragma warning disable CA2213 // Neither holds anything outside the heap, and a write may outlast the disposal.
+#pragma warning disable CA2213 // Neither field holds an unmanaged resource, and a write may outlast disposal.
     private readonly Stream _input = connection.Transport.Input.AsStream(leaveOpen: true);
     private readonly SemaphoreSlim _turn = new(1);
 #pragma warning restore CA2213

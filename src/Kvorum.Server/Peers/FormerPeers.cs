@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>Who was a peer while this process lived and is none now, so that such a node can be told by name.</summary>
+/// <summary>
+/// Remembers the peers removed since this process started, so that a rejection can name the node and explain why.
+/// </summary>
 internal sealed class FormerPeers(TimeProvider time)
 {
     private readonly Lock _lock = new();
@@ -23,7 +25,7 @@ internal sealed class FormerPeers(TimeProvider time)
         }
     }
 
-    /// <summary>It is a peer again: the change that removed it was not kept.</summary>
+    /// <summary>Forgets a node that is a peer again, because its removal was rolled back.</summary>
     public void Forget(ulong node)
     {
         lock (_lock)
@@ -40,7 +42,7 @@ internal sealed class FormerPeers(TimeProvider time)
         }
     }
 
-    /// <summary>Why a former peer is refused, for the person who reads its log; null for others.</summary>
+    /// <summary>Returns the rejection message for a former peer; null for any other node.</summary>
     public string? WhyRemoved(ulong node)
     {
         lock (_lock)
@@ -52,7 +54,7 @@ internal sealed class FormerPeers(TimeProvider time)
         }
     }
 
-    /// <summary>For the log; null for a node that never was a peer.</summary>
+    /// <summary>Returns the log throttle for a former peer's rejections; null for any other node.</summary>
     public RepeatedReason? RefusalsOf(ulong node)
     {
         lock (_lock)

@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>Frames on their way to one peer: one buffer fills while the other is written. Not thread-safe.</summary>
+/// <summary>
+/// A double buffer of outgoing frames for one peer: one half fills while the other is written. Not thread-safe.
+/// </summary>
 internal sealed class FrameBuffer
 {
     private byte[] _filling = [];
@@ -9,11 +11,12 @@ internal sealed class FrameBuffer
 
     public bool IsEmpty => _count == 0;
 
-    /// <summary>Appends a frame. False, and nothing changed, when the limit would be passed.</summary>
+    /// <summary>Appends a frame. Returns false, without changing anything, if that would exceed the limit.</summary>
     public bool TryAppend(ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload)
     {
         var needed = (long)_count + header.Length + payload.Length;
-        var isOversized = payload.Length > Node.PeerGate.FrameBytesMax; // It may be larger than the limit itself.
+        // An oversized frame may exceed the limit by itself, so only the bytes before it are checked.
+        var isOversized = payload.Length > Node.PeerGate.FrameBytesMax;
         if ((isOversized ? _count : needed) > PeerLimits.OutgoingBytesMax)
         {
             return false;

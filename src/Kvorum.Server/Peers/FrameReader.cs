@@ -4,15 +4,15 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Cuts frames out of what a peer sent and hands them to the gate. One per connection, one thread at a time.
+/// Splits a peer's byte stream into frames and passes them to the node. One per connection; not thread-safe.
 /// </summary>
 internal sealed class FrameReader(ulong peer, PeerGate gate)
 {
-    /// <summary>How much of the incomplete frame the gate has been told of.</summary>
+    /// <summary>The bytes of the current incomplete frame that have been reported as progress.</summary>
     private long _reportedBytes;
 
-    /// <summary>Delivers every whole frame at the front of <paramref name="input"/> and moves it behind them.</summary>
-    /// <returns>Null to go on, else why the connection must be closed.</returns>
+    /// <summary>Delivers all complete frames in <paramref name="input"/>, and advances it past them.</summary>
+    /// <returns>Null on success; otherwise the reason to close the connection.</returns>
     public string? Deliver(ref ReadOnlySequence<byte> input)
     {
         Span<byte> header = stackalloc byte[PeerWire.FrameHeaderBytes];
@@ -32,7 +32,7 @@ internal sealed class FrameReader(ulong peer, PeerGate gate)
 
             _reportedBytes = 0;
 
-            // Its own array: a cached log entry keeps its frame alive, and would keep a shared array alive, too.
+            // Give each frame its own array. A cached log entry keeps its frame alive, and would pin a shared buffer.
             Memory<byte> frame = LargeArray.Allocate(length);
             input.Slice(PeerWire.FrameHeaderBytes, length).CopyTo(frame.Span);
             if (PeerWire.FrameChecksum(frame.Span) != checksum)

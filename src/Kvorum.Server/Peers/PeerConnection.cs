@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Connections.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// An accepted peer connection with a thread that blocks in the socket. TLS, framing and the node's short turns all run
-/// on that thread, so a message wakes one thread instead of the event loop, the pool and each worker.
+/// An accepted peer connection with a dedicated thread that blocks on the socket. TLS, framing and short steps of the
+/// node all run on that thread, so a message wakes one thread instead of the event loop, the pool and each worker.
 /// </summary>
 /// <remarks>An asynchronous call on the socket would register it with the event loop, and undo that gain.</remarks>
 internal sealed class PeerConnection
@@ -40,7 +40,10 @@ internal sealed class PeerConnection
 
     public MemoryPool<byte> MemoryPool => BlockPool.Instance;
 
-    /// <summary>The first use starts the thread, so a connection that is refused unread takes none.</summary>
+    /// <summary>
+    /// The received bytes. The first access starts the reader thread, so a connection that is rejected unread needs
+    /// none.
+    /// </summary>
     public PipeReader Input
     {
         get
@@ -61,10 +64,15 @@ internal sealed class PeerConnection
         }
     }
 
-    /// <summary>Blocks, unless <see cref="WritesAsynchronously"/>: a handshake fits the socket's buffer.</summary>
+    /// <summary>
+    /// The writer. It blocks unless <see cref="WritesAsynchronously"/> is set, which is safe because a handshake fits
+    /// the socket's buffer.
+    /// </summary>
     public PipeWriter Output { get; }
 
-    /// <summary>For the rare connections on which the listener sends more than a handshake.</summary>
+    /// <summary>
+    /// Makes writes asynchronous, for the rare connections on which the listener sends more than a handshake.
+    /// </summary>
     public bool WritesAsynchronously { get; set; }
 
     public override void Abort(ConnectionAbortedException abortReason)
@@ -132,7 +140,9 @@ internal sealed class PeerConnection
         Abort();
     }
 
-    /// <summary>Kestrel's HTTP/1.1 output rents zero bytes and expects a block, as its own pool returns.</summary>
+    /// <summary>
+    /// A pool with a minimum block size, because Kestrel's HTTP/1.1 output rents zero bytes and expects a full block.
+    /// </summary>
     private sealed class BlockPool : MemoryPool<byte>
     {
         public static readonly BlockPool Instance = new();

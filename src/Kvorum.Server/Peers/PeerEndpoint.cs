@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>What Kestrel calls for every connection to the peer port.</summary>
+/// <summary>Kestrel's handler for connections to the peer port.</summary>
 /// <param name="http">Kestrel's HTTP handling, for connections that ask for it in their handshake.</param>
 internal sealed class PeerEndpoint(PeerTransport transport, ConnectionDelegate http, ILogger logger)
 {
@@ -15,7 +15,7 @@ internal sealed class PeerEndpoint(PeerTransport transport, ConnectionDelegate h
         }
         catch (Exception error) when (error is ConnectionResetException or ConnectionAbortedException)
         {
-            // The peer went away; its link has been told.
+            // The peer disconnected, and its link has already been notified.
         }
 #pragma warning disable CA1031 // Whatever one connection does must not take the listener down.
         catch (Exception error)

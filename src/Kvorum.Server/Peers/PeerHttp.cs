@@ -10,18 +10,20 @@ internal sealed class PeerHttpException(string message, Exception? inner = null)
     /// <summary>The peer runs release 0.1 or 0.2, which serve HTTP only on the client port.</summary>
     public bool IsOfOldRelease { get; init; }
 
-    /// <summary>What such a peer advertises.</summary>
+    /// <summary>The client URL that a peer of an old release advertises.</summary>
     public string? ClientUrl { get; init; }
 }
 
 /// <summary>HTTP/1.1 on a peer port, after a handshake that asks for it (docs/formats.md).</summary>
 internal static class PeerHttp
 {
-    /// <summary>The text after a hello of zeros that asks for HTTP.</summary>
+    /// <summary>The text that follows the all-zero hello to request HTTP.</summary>
     public const string Request = "http";
 
-    /// <param name="isExpected">Whether the node that responds is the one that was meant.</param>
-    /// <exception cref="PeerHttpException">The peer was not reached, is another one, or serves no HTTP.</exception>
+    /// <param name="isExpected">Checks that the responding node is the intended one.</param>
+    /// <exception cref="PeerHttpException">
+    /// The peer is unreachable, is the wrong node, or does not serve HTTP.
+    /// </exception>
     public static async ValueTask<Stream> ConnectAsync(
         Uri url, LiveCredentials credentials, Func<HeardSpeaker, bool> isExpected, CancellationToken cancel)
     {
@@ -64,7 +66,7 @@ internal static class PeerHttp
         }
         catch (PeerHttpException)
         {
-            // No node is expected, so the connection ends after the hello.
+            // Expected: the callback rejects every node, which ends the connection after the hello.
         }
 
         return heard;

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>A connection after its handshake: what one peer says to this node.</summary>
+/// <summary>An established connection on which this node receives one peer's frames.</summary>
 internal sealed class PeerIncoming(
     PipeReader input, Action close, ServerMember peer, PeerGate gate, PeerTraffic traffic, ILogger logger)
 {
@@ -21,7 +21,7 @@ internal sealed class PeerIncoming(
 
     public void Finish() => _finished.TrySetResult();
 
-    /// <summary>Delivers frames until the connection ends, is aborted, or sends something that is no frame.</summary>
+    /// <summary>Delivers frames until the connection ends, is aborted, or carries an invalid frame.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var reader = new FrameReader(peer.Node, gate);

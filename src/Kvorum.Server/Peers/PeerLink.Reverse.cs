@@ -9,19 +9,24 @@ namespace Kvorum.Server;
 // move to TLS one at a time. The other end goes on dialling, and its own connection replaces the reverse one.
 internal sealed partial class PeerLink
 {
-    /// <summary>Released when this node can send to the peer, but may not be hearing it.</summary>
+    /// <summary>Released when this node can send to the peer but may have no incoming connection from it.</summary>
     private readonly SemaphoreSlim _mayNeedReverse = new(0);
 
     /// <summary>The peer has asked for a reverse connection since it last connected, so it is listening.</summary>
     private volatile bool _wasAsked;
 
-    /// <summary>A dial that began after that has failed.</summary>
+    /// <summary>Whether a dial has failed since the peer asked for a reverse connection.</summary>
     private volatile bool _cannotDial;
 
-    /// <summary>A dial that is merely slow does not count: a change of connection loses the frames in flight.</summary>
+    /// <summary>
+    /// Whether to accept a reverse connection. That needs a failed dial, not just a slow one, because switching
+    /// connections loses the frames in flight.
+    /// </summary>
     private bool AcceptsReverse => _cannotDial && _outgoing?.Url is null;
 
-    /// <summary>The first request is refused, and makes this node dial once more.</summary>
+    /// <summary>
+    /// Handles a request for a reverse connection. The first one is rejected, and triggers another dial.
+    /// </summary>
     public bool TryAcceptReverse()
     {
         if (!_wasAsked)

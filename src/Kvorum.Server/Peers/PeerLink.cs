@@ -6,12 +6,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Everything between this node and one peer: the connection it dials and the one it hears.</summary>
+/// <summary>The link to one peer: an outgoing connection that this node dials, and an incoming one.</summary>
 /// <remarks>
-/// The link is up while both work. When the heard one breaks, the dialled one is left alone: closing it would break the
-/// peer's hearing, which would close ours again, without end.
+/// The link is up while both work. When the incoming connection breaks, the outgoing one stays open. Closing it would
+/// break the peer's incoming connection, and the two nodes would disconnect each other forever.
 /// </remarks>
-#pragma warning disable CA1001 // The fields hold nothing outside the heap as long as no wait handle is asked for.
+#pragma warning disable CA1001 // The fields hold no unmanaged resource unless a wait handle is requested.
 internal sealed partial class PeerLink
 #pragma warning restore CA1001
 {
@@ -25,7 +25,9 @@ internal sealed partial class PeerLink
     private volatile ServerMember _peer;
     private volatile PeerOutgoing? _outgoing;
 
-    /// <summary>Where the peer may have moved; dialled in turn with the membership's URL until that works.</summary>
+    /// <summary>
+    /// A URL to which the peer may have moved. It is dialled in turn with the membership's URL until that one works.
+    /// </summary>
     private volatile Uri? _suggestedUrl;
     private Uri? _configuredUrl;
     private int _failedDials;
@@ -52,14 +54,14 @@ internal sealed partial class PeerLink
         Refusals = new RepeatedReason(time);
     }
 
-    /// <summary>Refusals of this peer, for the log.</summary>
+    /// <summary>Throttles the logging of this peer's rejected connections.</summary>
     public RepeatedReason Refusals { get; }
 
     public ServerMember Peer => _peer;
 
     public bool IsUp => _isUp;
 
-    /// <summary>The last dial was answered: this node is no member.</summary>
+    /// <summary>Whether the peer's last response to a dial was that this node is not a member.</summary>
     public bool IsRefusedAsStranger => _isRefusedAsStranger;
 
     /// <summary>In its last response the peer offered no reverse connections, so it runs release 0.1 or 0.2.</summary>
@@ -70,7 +72,7 @@ internal sealed partial class PeerLink
 
     public IReadOnlyList<string> ClientUrls => _clientUrls;
 
-    /// <summary>A dial has succeeded, or one of the membership's URL has failed.</summary>
+    /// <summary>Whether any dial has succeeded, or a dial of the membership's URL has failed.</summary>
     public bool WasDialled => _hasConnected || _failedUrl == _peer.PeerUrl;
 
     public PeerTraffic Traffic { get; } = new();
@@ -86,10 +88,12 @@ internal sealed partial class PeerLink
         Traffic.CountSent(PeerWire.FrameHeaderBytes + frame.Length);
     }
 
-    /// <summary>What the system still holds of this connection is dropped with it; the peer is dialled anew.</summary>
+    /// <summary>Aborts the outgoing connection, discarding its unsent data. The peer is then dialled again.</summary>
     public void Reset() => _outgoing?.Abort();
 
-    /// <summary>The URL at which the peer is connected in another process than the caller's; null for none.</summary>
+    /// <summary>
+    /// Returns the URL at which this peer is connected, if another process than the caller runs there; otherwise null.
+    /// </summary>
     public Uri? UrlOfOtherProcess(ProcessLine caller) =>
         _outgoing?.Url is { } url && _dialledProcess.Id is not 0 and var id && caller.Id != 0 && caller.Id != id
             ? url
@@ -108,7 +112,9 @@ internal sealed partial class PeerLink
             _transport.Jobs.RunAsync(Job.PeerDial, stop => DialAsync(gate, stop), _stop.Token),
             _transport.Jobs.RunAsync(Job.PeerReverseDial, stop => OfferReverseAsync(gate, stop), _stop.Token)));
 
-    /// <summary>The peer says that it is at this URL. A peer that uses TLS is never dialled without.</summary>
+    /// <summary>
+    /// Adds a URL that the peer has announced as a candidate to dial. It never downgrades from TLS to plaintext.
+    /// </summary>
     public void Suggest(Uri url)
     {
         var known = _peer.PeerUrl;
@@ -119,7 +125,7 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>The peer has another name or address from now on: a connection to the old address is closed.</summary>
+    /// <summary>Updates the peer's name or address, and closes a connection to the old address.</summary>
     public void Move(ServerMember peer)
     {
         lock (_stateLock)
@@ -140,7 +146,7 @@ internal sealed partial class PeerLink
                 }
                 else
                 {
-                    dialled.Dispose(); // Ends its reading, upon which the new address is dialled.
+                    dialled.Dispose(); // The dial loop notices, and dials the new address.
                 }
             }
         }
@@ -149,10 +155,8 @@ internal sealed partial class PeerLink
         _nudge.Release();
     }
 
-    /// <summary>
-    /// The peer is no member any more: both connections are closed, and the gate hears of it before this returns.
-    /// </summary>
-    /// <returns>Completes when nothing of this link runs.</returns>
+    /// <summary>Closes both connections to a removed peer. The gate is notified before this method returns.</summary>
+    /// <returns>A task that completes when all of the link's work has ended.</returns>
     public Task RetireAsync(PeerGate? gate)
     {
         PeerIncoming? incoming;
@@ -177,7 +181,7 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>After the transport's token was cancelled: waits until nothing of this link runs.</summary>
+    /// <summary>Waits until all of the link's work has ended. Call it after cancelling the transport's token.</summary>
     public async Task StopAsync()
     {
         await _dialling.ConfigureAwait(false);
@@ -205,7 +209,7 @@ internal sealed partial class PeerLink
         {
             if (_isRetired)
             {
-                return; // It was removed between its handshake and now.
+                return; // The peer was removed after its handshake.
             }
 
             previous = _incoming;
@@ -217,7 +221,7 @@ internal sealed partial class PeerLink
             if (previous is not null)
             {
                 previous.Abort();
-                await previous.Finished.ConfigureAwait(false); // Its last frames come before our first.
+                await previous.Finished.ConfigureAwait(false); // Deliver the old connection's frames first.
             }
 
             Refusals.Forget();
@@ -232,7 +236,10 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>A new scheme is announced before the restart that serves it. Until then the connection stays.</summary>
+    /// <summary>
+    /// Closes a connection if the peer already serves its new scheme. A scheme is announced before the restart that
+    /// enables it, so until then the connection stays.
+    /// </summary>
     private async Task CloseIfServedAsync(PeerOutgoing dialled, Uri url)
     {
         try
@@ -273,7 +280,8 @@ internal sealed partial class PeerLink
 
             try
             {
-                // Half fixed, half by chance, so that nodes that broke together do not come back in step.
+                // Add jitter (50 to 100% of the back-off), so that nodes which disconnected together do not reconnect
+                // together.
                 var pause = backOff * (0.5 + (Random.Shared.NextDouble() / 2));
                 var wasNudged = await _nudge.WaitAsync(pause, stop).ConfigureAwait(false);
                 backOff = wasNudged ? PeerLimits.BackOffMin : TimeSpan.FromTicks(
@@ -286,13 +294,13 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>Connects and shakes hands; null when that failed, which has been logged.</summary>
+    /// <summary>Connects and performs the handshake; returns null on failure.</summary>
     private async Task<PeerOutgoing?> ConnectAsync(ServerMember peer, PeerGate gate, CancellationToken stop)
     {
         Uri[] urls = [.. new[] { peer.PeerUrl, _suggestedUrl, _configuredUrl }.OfType<Uri>().Distinct()];
         if (urls.Length == 0)
         {
-            return null; // Nobody has told yet where it is.
+            return null; // The peer's address is not known yet.
         }
 
         var url = urls[_failedDials % urls.Length];
@@ -378,7 +386,10 @@ internal sealed partial class PeerLink
         outgoing.Dispose();
     }
 
-    /// <summary>Under the state lock. Frames on the previous connection may be lost, so the gate hears of it.</summary>
+    /// <summary>
+    /// Switches to a new outgoing connection. Frames on the previous one may be lost, so the gate is notified. The
+    /// caller holds the state lock.
+    /// </summary>
     private void ReplaceOutgoing(PeerOutgoing outgoing, PeerGate gate)
     {
         if (_outgoing is { } previous)
@@ -396,7 +407,7 @@ internal sealed partial class PeerLink
         {
             if (_incoming != incoming)
             {
-                return; // A newer connection has taken its place; what happens to this one is no news.
+                return; // A newer connection has replaced this one.
             }
 
             (_isHeard, _wasAsked, _cannotDial) = (isHeard, false, false);
@@ -410,7 +421,10 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>Under the state lock, so that the gate hears changes in their order and each once.</summary>
+    /// <summary>
+    /// Notifies the gate that the link went up or down. The caller holds the state lock, so changes arrive in order and
+    /// only once.
+    /// </summary>
     private void SetUp(bool isUp, PeerGate gate)
     {
         if (isUp == _isUp || _isRetired)

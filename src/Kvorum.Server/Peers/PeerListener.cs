@@ -10,7 +10,7 @@ internal sealed class PeerListener(Socket socket) : IConnectionListener
 {
     private const int Backlog = 512;
 
-    public EndPoint EndPoint { get; } = socket.LocalEndPoint!; // It is bound.
+    public EndPoint EndPoint { get; } = socket.LocalEndPoint!; // Not null: the socket is bound.
 
     public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
     {
@@ -29,7 +29,8 @@ internal sealed class PeerListener(Socket socket) : IConnectionListener
             }
             catch (Exception error) when (error is SocketException or IOException or OutOfMemoryException)
             {
-                // It was reset in the backlog, or the process is out of descriptors or memory. A peer dials again.
+                // The connection was reset in the backlog, or the process is out of descriptors or memory. The peer
+                // will dial again.
                 accepted?.Dispose();
                 await Task.Delay(PeerLimits.BackOffMin, TimeProvider.System, cancellationToken).ConfigureAwait(false);
             }

@@ -2,11 +2,11 @@ using System.Net.Sockets;
 
 namespace Kvorum.Server;
 
-/// <summary>A connection after its handshake: what this node says to one peer.</summary>
+/// <summary>An established connection on which this node sends frames to one peer.</summary>
 /// <remarks>
-/// A sender copies its frame into the buffer under a short lock; whoever finds no write under way begins one, on its
-/// own thread: that never blocks, and waking another thread takes longer than the write. What has gathered meanwhile is
-/// written by a pool thread, all at once, so the busier the peer, the fewer the calls.
+/// A sender copies its frame into the buffer under a short lock. If no write is in progress, it starts one on its own
+/// thread: that never blocks, and is faster than waking another thread. A pool thread writes the frames that accumulate
+/// meanwhile in one batch, so more load means fewer system calls per frame.
 /// </remarks>
 internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : IThreadPoolWorkItem, IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
     /// <summary>The peer said in the handshake that it can send on a reverse connection.</summary>
     public bool OffersReverse { get; init; }
 
-    /// <summary>False when the frame was dropped.</summary>
+    /// <summary>Queues a frame; returns false if it was dropped.</summary>
     public bool TrySend(ReadOnlySpan<byte> frame)
     {
         Span<byte> header = stackalloc byte[PeerWire.FrameHeaderBytes];
@@ -46,7 +46,8 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
     }
 
     /// <summary>
-    /// Completes when the connection is gone: the receiver is silent after the handshake, so any read is the end.
+    /// Completes when the connection ends. The receiver sends nothing after the handshake, so any completed read means
+    /// the end.
     /// </summary>
     public async Task WaitForCloseAsync(CancellationToken cancel)
     {
@@ -61,8 +62,8 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
     }
 
     /// <summary>
-    /// Ends the connection without sending what is not sent yet: else the system would go on trying, and a request that
-    /// its caller was told to be lost would arrive when the network works again.
+    /// Resets the connection, discarding unsent data. Otherwise the kernel would keep retransmitting, and a request
+    /// already reported as lost could arrive when the network recovers.
     /// </summary>
     public void Abort()
     {
@@ -90,7 +91,9 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         stream.Dispose();
     }
 
-    /// <summary>Whether frames have gathered; if none have, the write is over and the next sender begins one.</summary>
+    /// <summary>
+    /// Whether more frames are queued. If not, it marks the write as finished, so that the next sender starts one.
+    /// </summary>
     private bool HasMore()
     {
         lock (_lock)
@@ -100,7 +103,7 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
     }
 
-    /// <param name="isOnce">What gathers during the first write is left to a pool thread.</param>
+    /// <param name="isOnce">Whether to write only one batch, and leave later frames to a pool thread.</param>
     private async Task WriteAsync(bool isOnce)
     {
         try
@@ -133,7 +136,7 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            Dispose(); // Ends the pending reading, which tells the link.
+            Dispose(); // This completes WaitForCloseAsync, which notifies the link.
         }
     }
 }

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Connections.Features;
 
 namespace Kvorum.Server;
 
-/// <summary>What every peer socket gets: no delay, and the two timers that find a half-open connection.</summary>
+/// <summary>Configures peer sockets: TCP_NODELAY, and two timeouts that detect a half-open connection.</summary>
 internal static class PeerSocketOptions
 {
     private const int TcpLevel = 6;

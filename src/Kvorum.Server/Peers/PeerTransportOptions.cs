@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>Who this node is, and whom it speaks to.</summary>
+/// <summary>This node's identity, its peers and its credentials, for the peer transport.</summary>
 internal sealed record PeerTransportOptions
 {
     public required ulong ClusterId { get; init; }
@@ -8,26 +8,26 @@ internal sealed record PeerTransportOptions
     public required ulong Node { get; init; }
 
     /// <summary>
-    /// The other members at the start, without this node; from the first call of <see cref="PeerTransport.SetPeers"/>
-    /// on, what is known of a member that a list does not tell.
+    /// The other members at startup. After <see cref="PeerTransport.SetPeers"/> has been called, they only supply
+    /// details that its list lacks.
     /// </summary>
     public required IReadOnlyList<ServerMember> Peers { get; init; }
 
-    /// <summary>Where this start's settings place members; tried when the membership's URL fails.</summary>
+    /// <summary>The members' URLs from the current settings, which are tried when the membership's URL fails.</summary>
     public IReadOnlyList<ClusterMember> Configured { get; init; } = [];
 
-    /// <summary>The client URLs this node advertises, told in every handshake.</summary>
+    /// <summary>The client URLs that this node announces in every handshake.</summary>
     public required IReadOnlyList<Uri> AdvertiseClientUrls { get; init; }
 
-    /// <summary>What is shown to peers at https:// URLs, and whom this node trusts there.</summary>
+    /// <summary>The certificate and trusted CAs for peers at https:// URLs.</summary>
     public LiveCredentials Tls { get; init; } = LiveCredentials.None;
 
-    /// <summary>Null for a transport without a server.</summary>
+    /// <summary>Exchanges identity details in handshakes; null for a transport without a server.</summary>
     public IdentityExchange? Identity { get; init; }
 
-    /// <summary>Null for a transport without a server.</summary>
+    /// <summary>Runs the dial loops; null for a transport without a server.</summary>
     public JobRunner? Jobs { get; init; }
 
-    /// <summary>From the first byte to the last of connecting and both hellos.</summary>
+    /// <summary>The total time allowed for connecting and exchanging hellos.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = PeerLimits.HandshakeTimeout;
 }

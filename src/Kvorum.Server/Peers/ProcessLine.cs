@@ -1,9 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>What a handshake says about the speaker's process (docs/formats.md, "Peer connections").</summary>
+/// <summary>The handshake line that describes the sender's process (docs/formats.md, "Peer connections").</summary>
 /// <param name="Id">Random at each start; 0 from releases up to 0.4.</param>
-/// <param name="HasWorked">It has had a leader since it started and called every member.</param>
-/// <param name="SplitClusters">The speaker's <see cref="SplitRecord"/>.</param>
+/// <param name="HasWorked">Whether the process has had a leader since it started, and has dialled every member.</param>
+/// <param name="SplitClusters">The cluster ids in the sender's <see cref="SplitRecord"/>.</param>
 internal sealed record ProcessLine(ulong Id, bool HasWorked, IReadOnlyList<ulong> SplitClusters)
 {
     private const string Prefix = "\nprocess ";

@@ -12,7 +12,9 @@ internal static class VersionLine
 {
     private const string Prefix = "\ncluster-version ";
 
-    /// <param name="lastLine">Follows the versions. URLs are dropped to make room for both.</param>
+    /// <param name="lastLine">
+    /// A line to append after the versions. Client URLs are dropped if the text would be too long.
+    /// </param>
     public static string Append(string clientUrls, PeerVersions versions, string lastLine = "")
     {
         var files = versions.FileFormat == 0 ? "" : FormattableString.Invariant($" {versions.FileFormat:x16}");
@@ -27,7 +29,10 @@ internal static class VersionLine
         return clientUrls + line;
     }
 
-    /// <summary>Ignores what later builds may add after these words. An invalid line announces nothing.</summary>
+    /// <summary>
+    /// Splits a handshake's text into client URLs and versions. It ignores words that later builds may add, and treats
+    /// an invalid line as absent.
+    /// </summary>
     public static (string ClientUrls, PeerVersions Versions) Split(string text) =>
         text.Split(Prefix, 2) is [var urls, var line] && line.Split(' ', '\n') is [var first, var second, ..]
         && ushort.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var supported)

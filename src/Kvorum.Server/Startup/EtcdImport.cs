@@ -6,7 +6,7 @@ namespace Kvorum.Server;
 /// <summary>The contents of a new data directory after an import.</summary>
 /// <param name="Revision">The store's revision, which is at least the snapshot's.</param>
 /// <param name="DetachedKeys">The number of keys whose lease was missing, and which now have none.</param>
-/// <param name="UserCount">Users, which keep their passwords and roles.</param>
+/// <param name="UserCount">The number of users, which keep their passwords and roles.</param>
 public sealed record EtcdImportResult(
     long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount)
 {
@@ -43,10 +43,15 @@ public sealed record EtcdImportOptions
     /// </summary>
     public bool IsCompacted { get; init; }
 
-    /// <summary>Count the increase from the <see cref="RestoreRecord"/> if that is above the snapshot.</summary>
+    /// <summary>
+    /// Whether to add the increase to the last restore's revision (<see cref="RestoreRecord"/>), if that is higher than
+    /// the snapshot's.
+    /// </summary>
     internal bool PassesLastRestore { get; init; }
 
-    /// <summary>Applies after <see cref="PassesLastRestore"/>, to pass revisions that an archive shows.</summary>
+    /// <summary>
+    /// A lower bound for the final increase, so that the new revision exceeds all those in an archive.
+    /// </summary>
     internal long RevisionIncreaseMin { get; init; }
 
     /// <summary>Called frequently, on the caller's thread, while the snapshot is read.</summary>
@@ -65,7 +70,10 @@ public sealed record EtcdImportOptions
         }
     }
 
-    /// <summary>What the cluster began with: nodes for whom it differs must not meet.</summary>
+    /// <summary>
+    /// Identifies the cluster's initial state. It is part of the cluster id, so nodes with different states cannot
+    /// connect.
+    /// </summary>
     internal string NameOf(string hash) =>
         $"{hash}{(IsCompacted ? $"+{RevisionIncrease}" : "")}";
 }
@@ -100,7 +108,8 @@ public static class EtcdImport
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
         {
-            // If the archive knows that restore, a new machine without the record must get the same revision.
+            // Ignore the record if the archive already reflects that restore, so that a new machine without it gets the
+            // same revision.
             var gap = Math.Max(0, last - content.FindRevision());
             var isKnown = import.RevisionIncreaseMin >= gap + (import.RevisionIncrease / 2);
             import = import with { RevisionIncrease = import.RevisionIncrease + (isKnown ? 0 : gap) };

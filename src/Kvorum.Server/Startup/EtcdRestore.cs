@@ -12,8 +12,9 @@ namespace Kvorum.Server;
 /// only read.
 /// </summary>
 /// <remarks>
-/// The note names the restore that the node's files come from. It is written before them, and member.json last, so an
-/// interrupted conversion is repeated. Another restore in member/ replaces the node's data, as it would for etcd.
+/// The etcd-restore file identifies the restore from which the node's files were converted. It is written first and
+/// member.json last, so an interrupted conversion is repeated. A new restore in member/ replaces the node's data, as it
+/// would in etcd.
 /// </remarks>
 internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 {
@@ -26,8 +27,10 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 
     private bool HoldsNode => File.Exists(At(MemberNote.FileName));
 
-    /// <summary>Converts a new restore. Other directories are left for <see cref="DataPathCheck"/> to judge.</summary>
-    /// <returns>The options, with what a restore decides instead of the flags.</returns>
+    /// <summary>
+    /// Converts a new restore. Any other directory is left for <see cref="DataPathCheck"/> to validate.
+    /// </summary>
+    /// <returns>The options, with the cluster token and possibly the peer URL taken from the restore.</returns>
     /// <exception cref="IOException">The restore is damaged, or etcd has run since it was converted.</exception>
     public ServerOptions Apply(CancellationToken cancel)
     {
@@ -53,7 +56,10 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             : options;
     }
 
-    /// <summary>etcd needs no advertised URL after a restore. The default, the listen URL, may name no host.</summary>
+    /// <summary>
+    /// Uses the restored peer URL if the configured one is a wildcard. etcd needs no advertised URL after a restore, so
+    /// it may default to the listen URL.
+    /// </summary>
     private static ServerOptions WithRestoredUrl(ServerOptions options, MemberNote note) =>
         options.InitialCluster is [{ PeerUrl.Host: "0.0.0.0" or "[::]" }]
         && note.Members.FirstOrDefault(member => member.Node == note.Node)?.PeerUrl is { } restored
@@ -86,14 +92,15 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        // The time tells a repeated restore of the same file from the first.
+        // The timestamp distinguishes two restores of the same file.
         var written = File.GetLastWriteTimeUtc(Path.Combine(logDirectory, RestoredLog.FileName));
         var former = new FormerFiles(options);
         var ids = $"{log.ClusterId:x16} {log.Node:x16}";
         var noted = Encoding.ASCII.GetString(DirectoryNote.Read(_path, NoteName) ?? []).Split('\n');
         var isInUse = IsConverted
             ? HoldsNode && noted is [var same, var time, ..] && (same, time) == (ids, Text(written))
-            : DataPathCheck.HoldsNode(_path) && written <= File.GetLastWriteTimeUtc(At("lock")); // It ran beside it.
+            // A node ran here since.
+            : DataPathCheck.HoldsNode(_path) && written <= File.GetLastWriteTimeUtc(At("lock"));
         if (isInUse && !former.IsBeingMoved)
         {
             return;
@@ -106,7 +113,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         // Reads all of the database, so a damaged one is refused before anything moves.
         var hash = content.HashData();
 
-        // Copying the directory changes all times, also the note's own; a restore changes only etcd's.
+        // Detect a copied directory: copying changes all timestamps, including our marker's, whereas a restore changes
+        // only etcd's.
         if (HoldsNode && !former.IsBeingMoved && noted is [var formerIds, var formerTime, var formerHash, ..]
             && (formerIds, formerHash) == (ids, hash) && formerTime != Text(File.GetLastWriteTimeUtc(At(NoteName))))
         {
@@ -114,7 +122,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        // Clients and tokens notice a restore by the cluster id. Only a single member can make it new each time.
+        // Clients and tokens detect a restore by a new cluster id. Only a single member can include the time in it,
+        // because several would not agree.
         var note = NoteOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
         if (HoldsNode || former.IsBeingMoved)
         {
@@ -135,7 +144,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     }
 
     /// <summary>
-    /// Members keep etcd's ids. A single one is often restored with the default name and URL, so its flags count.
+    /// Builds the node's metadata, keeping etcd's member ids. A single member takes its name and URL from the flags,
+    /// because it is often restored with the defaults.
     /// </summary>
     private MemberNote NoteOf(RestoredLog log, string origin)
     {
@@ -143,7 +153,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         ServerMember[] members = log.Members.Count == 1
             ? [new(options.Name, log.Node, MemberUrl.OwnPeerUrl(options))]
             : [.. log.Members.Select(member => new ServerMember(member.Name, member.Id, PeerUrlOf(member)))];
-        var contacts = members.Select(member => new ClusterMember(member.Name, member.PeerUrl!)); // Set above.
+        // Not null: every member above has a URL.
+        var contacts = members.Select(member => new ClusterMember(member.Name, member.PeerUrl!));
         return new(options.Name, log.Node, ServerIdentity.ClusterId(token, contacts, origin), token, members)
         {
             Snapshot = origin,

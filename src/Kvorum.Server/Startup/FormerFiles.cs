@@ -4,13 +4,15 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
-/// <summary>Takes a node's former data out of its directory, in steps that resume after a crash.</summary>
+/// <summary>Moves aside or deletes a node's old data, in steps that can resume after a crash.</summary>
 internal sealed class FormerFiles(ServerOptions options)
 {
     private const string Staging = "replaced.tmp";
     private const string Obsolete = "obsolete.tmp";
 
-    /// <summary>Certificates, audit logs and backups stay.</summary>
+    /// <summary>
+    /// The entries that make up a node's data. Certificates, audit logs and backups are not among them.
+    /// </summary>
     private static readonly string[] Data =
     [
         MemberNote.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap", "engine",
@@ -36,7 +38,7 @@ internal sealed class FormerFiles(ServerOptions options)
         }
     }
 
-    /// <summary>For data that no cluster needs. The log must be in the data directory.</summary>
+    /// <summary>Deletes data that no cluster needs. The log must be inside the data directory.</summary>
     /// <exception cref="IOException">The node runs, or a file cannot be renamed or deleted.</exception>
     public void Delete()
     {
@@ -48,7 +50,7 @@ internal sealed class FormerFiles(ServerOptions options)
         _disk.SyncDirectory(options.DataPath);
     }
 
-    /// <summary>Makes room for a restore; the operator deletes the data later.</summary>
+    /// <summary>Moves the data into a subdirectory before a restore. The operator deletes it later.</summary>
     /// <returns>The subdirectory.</returns>
     /// <exception cref="IOException">The node runs, or a file cannot be renamed.</exception>
     public string MoveAside()

@@ -6,8 +6,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The revision at which a node's last restored cluster began (docs/formats.md). It is kept beside the data directory,
-/// which the next restore replaces, so that restoring the same or an older backup can continue above it.
+/// Records the starting revision of a node's last restore (docs/formats.md), so that restoring the same or an older
+/// backup can start above it. It is stored beside the data directory, because the next restore replaces that.
 /// </summary>
 /// <remarks>
 /// A restore leaves it inside the directory, and the node moves it once the cluster has a leader. So a restore that
@@ -17,7 +17,7 @@ internal static class RestoreRecord
 {
     public const string FileName = "restored-revision";
 
-    /// <summary>Leaves room for any increase.</summary>
+    /// <summary>The largest valid revision, low enough that adding an increase cannot overflow.</summary>
     private const long RevisionMax = long.MaxValue / 2;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
@@ -55,7 +55,10 @@ internal static class RestoreRecord
         }
     }
 
-    /// <summary>Named after the node, because a restore often goes into a new directory next to the old one.</summary>
+    /// <summary>
+    /// The record's path. It is named after the node rather than the directory, because a restore often uses a new
+    /// directory next to the old one.
+    /// </summary>
     private static string PathBeside(ServerOptions options) => Path.Combine(
         Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(options.DataPath)) ?? options.DataPath,
         $"{FileName}.{Uri.EscapeDataString(options.Name)}");

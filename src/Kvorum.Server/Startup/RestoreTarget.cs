@@ -7,14 +7,14 @@ namespace Kvorum.Server;
 /// is filled in place, because a mount point cannot be renamed and its parent may be read-only.
 /// </summary>
 /// <remarks>
-/// A locked marker file is written first and member.json last. The marker without member.json is a restore that runs
-/// or was killed: no node starts there, and the next restore removes its files.
+/// A locked marker file is written first and member.json last. A marker without member.json means that a restore is
+/// running or was killed: no node starts there, and the next restore removes its files.
 /// </remarks>
 internal sealed class RestoreTarget : IDisposable
 {
     public const string MarkerName = "restore.incomplete";
 
-    /// <summary>Each may exist already, as a mount point or a symbolic link.</summary>
+    /// <summary>A node's subdirectories. Each may already exist as a mount point or a symbolic link.</summary>
     public static readonly string[] Subdirectories = ["wal", "snap", "engine"];
 
     private static readonly string[] OwnFiles =
@@ -33,7 +33,7 @@ internal sealed class RestoreTarget : IDisposable
 
     /// <param name="path">A full path.</param>
     /// <param name="source">The snapshot, which may be in the directory.</param>
-    /// <param name="mayHoldOtherFiles">Only a node's files are in the way.</param>
+    /// <param name="mayHoldOtherFiles">Whether to allow files that do not belong to a node.</param>
     /// <exception cref="IOException">The directory holds other files, is in use, or cannot be written.</exception>
     public RestoreTarget(string path, string source, bool mayHoldOtherFiles = false)
     {
@@ -86,7 +86,9 @@ internal sealed class RestoreTarget : IDisposable
         }
     }
 
-    /// <summary>Makes the directory a node's. Call it with the directory locked and all else durable.</summary>
+    /// <summary>
+    /// Completes the restore by writing member.json. Call it with the directory locked and all other files durable.
+    /// </summary>
     public void Complete(MemberNote note)
     {
         try
@@ -106,7 +108,7 @@ internal sealed class RestoreTarget : IDisposable
         using var marker = _marker;
         try
         {
-            // With member.json the files are a node's, also if that node started at the same moment as this restore.
+            // If member.json exists, the files belong to a node, possibly one that started concurrently, and must stay.
             var isOurs = marker is not null && IsIncomplete(_path);
             if (isOurs)
             {
@@ -126,14 +128,16 @@ internal sealed class RestoreTarget : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The caller reports the first error. The marker outlives every file that could not be removed.
+            // The caller reports the original error. If any file could not be removed, the marker stays too.
         }
     }
 
     private static bool IsIncomplete(string path) =>
         File.Exists(Path.Combine(path, MarkerName)) && !File.Exists(Path.Combine(path, MemberNote.FileName));
 
-    /// <summary>Without what file systems and their tools put into a new volume, such as .snapshot.</summary>
+    /// <summary>
+    /// Lists a directory, ignoring entries that a new volume may have, such as lost+found and .snapshot.
+    /// </summary>
     private static IEnumerable<string> EntriesOf(string directory) => Directory.Exists(directory)
         ? Directory.EnumerateFileSystemEntries(directory)
             .Where(entry => Path.GetFileName(entry) is not ("lost+found" or ['.', ..]))
@@ -173,7 +177,7 @@ internal sealed class RestoreTarget : IDisposable
 
     private void RemoveOwnFiles() => Array.ForEach(OwnPaths(), File.Delete);
 
-    /// <summary>The name goes before the lock, except on Windows, which does not delete an open file.</summary>
+    /// <summary>Deletes the marker before unlocking it, except on Windows, which cannot delete an open file.</summary>
     private static void ReleaseMarker(FileStream marker)
     {
         if (OperatingSystem.IsWindows())

@@ -6,10 +6,10 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
-/// <summary>What a <see cref="Salvage"/> has saved, and what not.</summary>
+/// <summary>Describes what a <see cref="Salvage"/> recovered and what was lost.</summary>
 /// <param name="Applied">The last log entry that the backup includes.</param>
 /// <param name="LastSeen">The last entry that the node is known to have had.</param>
-/// <param name="IsEndKnown">The node had no entry after that one.</param>
+/// <param name="IsEndKnown">Whether it is certain that the node had no entry after <paramref name="LastSeen"/>.</param>
 /// <param name="Source">The engine or snapshot that the log was applied to; null if the log had everything.</param>
 internal sealed record SalvageResult(
     long Revision, long KeyCount, ulong Applied, ulong LastSeen, bool IsEndKnown, string? Source,
@@ -23,7 +23,7 @@ internal sealed class Salvage : IDisposable
     private readonly string _dataPath;
     private readonly string _logPath;
 
-    /// <summary>Keeps a node from starting until it is disposed.</summary>
+    /// <summary>Locks the node's directories, so that it cannot start until this object is disposed.</summary>
     /// <param name="walPath">The node's --wal-dir, or any directory with its segments; null for wal/.</param>
     /// <exception cref="IOException">A node runs there, or the log is not where it is expected.</exception>
     public Salvage(string dataPath, string? walPath)
@@ -41,7 +41,7 @@ internal sealed class Salvage : IDisposable
             Lock(dataPath, "lock");
             _logPath = FindLog(walPath);
 
-            // A copy of a data directory has the link to its source's log.
+            // Lock the log too, because a copied data directory still links to the original node's log.
             Lock(Path.GetDirectoryName(_logPath) ?? _logPath, WalDirectory.LockName);
         }
         catch
@@ -51,7 +51,7 @@ internal sealed class Salvage : IDisposable
         }
     }
 
-    /// <summary>Whether a file at this path would change one of the node's directories.</summary>
+    /// <summary>Whether a path is inside the node's data or log directory.</summary>
     public bool Holds(string path) => RealPath.IsWithin(path, _dataPath) || RealPath.IsWithin(path, _logPath);
 
     /// <inheritdoc cref="DamagedDirectory.Rebuild" path="/param"/>
@@ -120,7 +120,10 @@ internal sealed class Salvage : IDisposable
         }
     }
 
-    /// <summary>A volume that is not mounted must not count as a lost log.</summary>
+    /// <summary>
+    /// Locates the log directory. It throws if a separate one is missing, so that an unmounted volume is not mistaken
+    /// for a lost log.
+    /// </summary>
     private string FindLog(string? walPath)
     {
         const string IfLost = "If the log is lost, give --wal-dir an empty directory.";
@@ -150,7 +153,10 @@ internal sealed class Salvage : IDisposable
                     + $"{WalDirectory.NoteName} differ. {IfLost}");
     }
 
-    /// <summary>The log has only changes of the membership. None if member.json is damaged.</summary>
+    /// <summary>
+    /// Reads the initial members from member.json, because the log holds only membership changes. Empty if that file is
+    /// corrupt.
+    /// </summary>
     private MemberStatus[] InitialMembers()
     {
         try

@@ -6,19 +6,19 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Keeps the log in --wal-dir: the data directory's wal becomes a link to wal/ there. Both directories hold the same
-/// random number, so a node never takes another directory, or an empty mount point, for its log.
+/// Implements --wal-dir: the data directory's wal becomes a link to wal/ in that directory. Both directories hold the
+/// same random id, so a node never mistakes another directory or an empty mount point for its log.
 /// </summary>
 internal static class WalDirectory
 {
-    /// <summary>The file with the number, in both directories.</summary>
+    /// <summary>The name of the id file in both directories.</summary>
     public const string NoteName = "wal-dir.id";
 
     public const string LockName = "wal-dir.lock";
 
     private const string LogName = "wal";
 
-    /// <summary>Changes nothing.</summary>
+    /// <summary>Checks that --wal-dir matches the data directory, without changing anything.</summary>
     /// <exception cref="IOException">The node's log is elsewhere, or the directory holds another one.</exception>
     public static void Check(ServerOptions options)
     {
@@ -72,7 +72,7 @@ internal static class WalDirectory
     }
 
     /// <summary>Locks the directory until the result is disposed, and links it at the first start.</summary>
-    /// <exception cref="IOException">As <see cref="Check"/>, or another process uses it.</exception>
+    /// <exception cref="IOException"><see cref="Check"/> fails, or another process uses the directory.</exception>
     public static IDisposable? Claim(ServerOptions options)
     {
         if (options.WalPath is not { } path || LogOf(options) is not { } log)
@@ -103,7 +103,7 @@ internal static class WalDirectory
 
             if (!isClaimed)
             {
-                // The data directory's note comes last: a crash before it repeats the claim.
+                // Write the data directory's id last, so that the claim is repeated after an earlier crash.
                 var id = Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(32, lowercase: true)}\n");
                 DirectoryNote.Save(path, NoteName, id);
                 DirectoryNote.Save(options.DataPath, NoteName, id);
@@ -133,7 +133,7 @@ internal static class WalDirectory
         }
     }
 
-    /// <summary>Null if the log is where it is by default.</summary>
+    /// <summary>Returns the log's path under --wal-dir; null if the log is in its default location.</summary>
     private static string? LogOf(ServerOptions options)
     {
         var own = Path.Combine(options.DataPath, LogName);
