@@ -61,7 +61,7 @@ internal static class MigrateCommand
             var sourceOptions = from.Read(parsed, to.Timeout(parsed));
             var options = to.Read(parsed, to.Endpoints(parsed), to.Timeout(parsed));
 
-            // The target takes over the source's users, and from then on demands their credentials.
+            // Default to the source's credentials, because the target imports its users and then requires them.
             using var target = new KvorumClient(options.User is null
                 ? options with { User = sourceOptions.User, Password = sourceOptions.Password }
                 : options);

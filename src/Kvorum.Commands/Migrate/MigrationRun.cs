@@ -7,14 +7,17 @@ using KeyRange = Kvorum.Client.KeyRange;
 namespace Kvorum.Commands.Migrate;
 
 /// <summary>
-/// The steps of a migration. Each starts from the target's state and is safe to repeat, so a run can be interrupted at
-/// any point, and the cut-over can run beside the process that follows.
+/// The steps of a migration. Each starts from the target's state and is idempotent, so a run can be interrupted at any
+/// point, and the cut-over can run while another process follows the source.
 /// </summary>
 internal sealed class MigrationRun(MigrationSource source, MigrationTarget target, MigrationProgress progress)
 {
     private const int PageKeys = 2_000;
 
-    /// <summary>A lease may expire, or a last write arrive, just after the clients were stopped.</summary>
+    /// <summary>
+    /// How many times to wait for the source to be quiet. A lease may expire, or a last write arrive, just after the
+    /// clients were stopped.
+    /// </summary>
     private const int QuietAttemptsMax = 3;
 
     private const int PollsPerUpkeep = 10;
@@ -66,7 +69,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             await Task.WhenAll(quiet, CatchUpAsync(revision, cancel), UpdateAuthAsync(mustBeExact: true, cancel))
                 .ConfigureAwait(false);
             var leases = await source.ReadLeasesAsync(cancel).ConfigureAwait(false);
-            await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false); // A change raises no revision.
+            // Changes of users and roles do not raise the revision, so check them again.
+            await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false);
             var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
             if (newest == revision)
             {
@@ -85,7 +89,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         await ReportFinishedAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Begins the migration and copies a snapshot, as far as that is not done.</summary>
+    /// <summary>Starts the migration and copies a snapshot, skipping the work that is already done.</summary>
     private async Task<TargetStatus> CopyAsync(CancellationToken cancel)
     {
         var status = await target.ReadAsync(cancel).ConfigureAwait(false);
@@ -125,7 +129,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             throw await AbandonAsync(status.Revision, cancel).ConfigureAwait(false);
         }
 
-        await ImportAuthAsync(snapshot, cancel).ConfigureAwait(false); // First, so that the keys are never unprotected.
+        // Import users first, so that keys are never unprotected.
+        await ImportAuthAsync(snapshot, cancel).ConfigureAwait(false);
         var rows = new RowSender(target, status.Revision, cancel);
         foreach (var (at, row) in snapshot.Rows().Where(row => row.At.Main > status.Revision))
         {
@@ -156,7 +161,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         {
             while (rows.Revision < untilRevision)
             {
-                // Changes gather for as long as the target is busy with the previous ones.
+                // Changes accumulate into a batch while the target applies the previous one.
                 next = watch.MoveNextAsync().AsTask();
                 while (await Task.WhenAny(rows.Sending, next).ConfigureAwait(false) != next && rows.HasWork)
                 {
@@ -232,7 +237,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>The target's page bounds the source's range, because etcd visits every key of a range.</summary>
+    /// <summary>
+    /// Compares all keys page by page. Each target page bounds the range read from the source, because etcd scans a
+    /// whole range despite a limit.
+    /// </summary>
     private async Task<long> CompareKeysAsync(long revision, CancellationToken cancel)
     {
         var (done, total) = (0L, await source.CountAsync(revision, cancel).ConfigureAwait(false));
@@ -259,7 +267,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>The target has checked every change since the comparison; the counts reveal a lost deletion.</summary>
+    /// <summary>
+    /// Copies the remaining changes, and compares the key counts to detect a lost deletion. The target has validated
+    /// every other change since the full comparison.
+    /// </summary>
     private async Task CatchUpAsync(long revision, CancellationToken cancel)
     {
         var counting = source.CountAsync(revision, cancel);
@@ -283,7 +294,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>Only a snapshot has the password hashes.</summary>
+    /// <summary>
+    /// Copies users and roles again if they may have changed. This needs a snapshot, the only source of password
+    /// hashes.
+    /// </summary>
     private async Task UpdateAuthAsync(bool mustBeExact, CancellationToken cancel)
     {
         var copied = await target.Client.Auth.GetStatusAsync(cancel).ConfigureAwait(false);
@@ -307,7 +321,9 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>The source may already be stopped.</summary>
+    /// <summary>
+    /// Reports the cut-over, and throws if the source has later writes. The source may already be stopped.
+    /// </summary>
     private async Task ReportFinishedAsync(CancellationToken cancel)
     {
         var revision = (await target.ReadAsync(cancel).ConfigureAwait(false)).Migration?.Revision;
@@ -337,7 +353,9 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     private Task<TargetStatus> SetAsync(MigrationPhase phase, long revision, CancellationToken cancel) =>
         target.ApplyAsync(new SetMigration(new(_sourceId, phase, revision)), cancel);
 
-    /// <summary>Throws, because the target then reports the failure.</summary>
+    /// <summary>
+    /// Marks the migration as failed. The task then throws, because the target's response reports that failure.
+    /// </summary>
     private Task<TargetStatus> FailAsync(string difference, long revision, CancellationToken cancel)
     {
         progress.Say(difference);
@@ -360,7 +378,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
         if (await source.ReadCompactedRevisionAsync(copied, cancel).ConfigureAwait(false) > copied)
         {
-            // It throws, because the target reports the failure; this run knows the cause.
+            // Suppress the generic error for the failed phase, to report the specific cause below.
             await ((Task)SetAsync(MigrationPhase.Failed, copied, cancel))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -6,7 +6,7 @@ using Kvorum.Server.Etcd.Snapshots;
 
 namespace Kvorum.Commands.Migrate;
 
-/// <summary>The store that a migration copies. Nothing here writes to it.</summary>
+/// <summary>Read-only access to the cluster that a migration copies.</summary>
 internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
 {
     private const int LeaseReadsMax = 64;
@@ -24,7 +24,9 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
 
     public Watcher Watch(long fromRevision) => _client.Watch(KeyRange.All, new() { FromRevision = fromRevision });
 
-    /// <summary>The revision that the source has compacted to, if that is above a known one; else that one.</summary>
+    /// <summary>
+    /// Returns the source's compacted revision if it is above <paramref name="known"/>, and otherwise that value.
+    /// </summary>
     public async Task<long> ReadCompactedRevisionAsync(long known, CancellationToken cancel)
     {
         var (key, revision) = (KeyRange.Of(KeyRange.All.From), Math.Max(known, 1));
@@ -35,7 +37,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         }
         catch (KvorumCompactedException)
         {
-            // Only a watch reports the number.
+            // Only a watch's error includes the compacted revision, so start one below.
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
@@ -51,7 +53,9 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <summary>Null if only a snapshot can tell: etcd 3.4 does not report changes of users and roles.</summary>
+    /// <summary>
+    /// Reads the authentication status; null for etcd 3.4, where only a snapshot reveals changes of users and roles.
+    /// </summary>
     public async Task<AuthStatus?> ReadAuthStatusAsync(CancellationToken cancel)
     {
         try
@@ -68,7 +72,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         (await _client.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Count > 0
         || (await _client.Auth.ListRolesAsync(cancel).ConfigureAwait(false)).Count > 0;
 
-    /// <summary>Every lease with the time that it was granted for.</summary>
+    /// <summary>Lists every lease with its granted TTL.</summary>
     public Task<(long Id, long TtlSeconds)[]> ReadLeasesAsync(CancellationToken cancel) => OnCurrentMemberAsync(
         async member =>
         {
@@ -83,7 +87,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         },
         cancel);
 
-    /// <summary>Saves a snapshot into a file without a name, in the temporary directory.</summary>
+    /// <summary>Downloads a snapshot into an unlinked temporary file, and opens it.</summary>
     public Task<SnapshotContent> OpenSnapshotAsync(MigrationProgress progress, CancellationToken cancel) =>
         OnCurrentMemberAsync(
             async member =>
@@ -112,7 +116,10 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
 
     public void Dispose() => _client.Dispose();
 
-    /// <summary>etcd serves snapshots and lists of leases without a quorum, so a member first catches up.</summary>
+    /// <summary>
+    /// Runs a read on one member, after making it catch up. etcd serves snapshots and lease lists without a quorum, so
+    /// they could be stale.
+    /// </summary>
     private async Task<T> OnCurrentMemberAsync<T>(Func<KvorumClient, Task<T>> read, CancellationToken cancel)
     {
         for (var i = 0; ; i++)
@@ -125,7 +132,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
             }
             catch (KvorumUnavailableException) when (i + 1 < options.Endpoints.Count)
             {
-                // The next member.
+                // Try the next member.
             }
         }
     }

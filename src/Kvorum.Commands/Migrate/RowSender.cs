@@ -12,16 +12,16 @@ internal sealed class RowSender(MigrationTarget target, long after, Cancellation
     private ArrayBufferWriter<byte> _rows = new();
     private long _sentRevision = after;
 
-    /// <summary>That of the last row added.</summary>
+    /// <summary>The revision of the last row added.</summary>
     public long Revision { get; private set; } = after;
 
-    /// <summary>The batch that was sent last.</summary>
+    /// <summary>The request for the most recently sent batch.</summary>
     public Task Sending { get; private set; } = Task.CompletedTask;
 
     /// <summary>Whether <see cref="SendAsync"/> has rows to send or a failure to report.</summary>
     public bool HasWork => _rows.WrittenCount > 0 || !Sending.IsCompletedSuccessfully;
 
-    /// <summary>Adds a version of a key; 0 is its deletion.</summary>
+    /// <summary>Adds one version of a key. A row with version 0 is a deletion.</summary>
     public async ValueTask AddAsync(Kvorum.Client.KeyValue row)
     {
         if (row.ModRevision > Revision && _rows.WrittenCount >= BatchBytes)

@@ -1,8 +1,8 @@
 namespace Kvorum.Commands;
 
 /// <summary>
-/// Work that goes on until somebody ends it: Ctrl-C, SIGTERM, or the reader of its output goes, as that of
-/// <c>| head -1</c> does. Each is a good end.
+/// Runs a command until Ctrl-C, SIGTERM or a closed output pipe, as with <c>| head -1</c>. Each of these counts as
+/// success.
 /// </summary>
 internal static class EndlessRun
 {
@@ -12,7 +12,7 @@ internal static class EndlessRun
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
 
-        // The framework's console goes on writing for nobody and never says so.
+        // Poll for a closed pipe, because .NET's Console ignores broken-pipe errors.
         using var look = new Timer(_ => EndWhenNobodyReads(end), null, LookPeriod, LookPeriod);
         try
         {
@@ -20,7 +20,7 @@ internal static class EndlessRun
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
-            // That is how it ends.
+            // Cancellation is the normal way to finish.
         }
 
         return ExitCode.Done;
@@ -36,7 +36,7 @@ internal static class EndlessRun
             }
             catch (ObjectDisposedException)
             {
-                // It ends in this moment anyway.
+                // The command has just finished.
             }
         }
     }

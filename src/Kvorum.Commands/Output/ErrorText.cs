@@ -3,13 +3,13 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands;
 
-/// <summary>Errors of the client library, with the remedy in terms of the command line.</summary>
+/// <summary>Formats the client library's errors, with advice for command-line users.</summary>
 internal static class ErrorText
 {
     private const string StartOrName =
         "Start a cluster with 'kvorum up', or name a running one with --endpoints or KVORUM_ENDPOINTS.";
 
-    /// <summary>For commands that list the result of each endpoint.</summary>
+    /// <summary>Prints advice if all endpoints refused the connection, or if none of them is a Kvorum node.</summary>
     public static void SuggestIfAllRefused(IEnumerable<FailureCauses> all)
     {
         FailureCauses[] causes = [.. all];
@@ -23,7 +23,9 @@ internal static class ErrorText
         }
     }
 
-    /// <summary>A line to append for a quota, or if an endpoint may be an application's port; else empty.</summary>
+    /// <summary>
+    /// A line of advice for an exceeded quota, or for an endpoint that may be an application's port; otherwise empty.
+    /// </summary>
     public static string AdviceFor(FailureCauses causes) =>
         causes.HasFlag(FailureCauses.QuotaExceeded)
             ? $"{Environment.NewLine}'kvorum quota list' and 'kvorum usage' show limits and use."

@@ -29,7 +29,7 @@ internal static class ExitCode
     /// <summary>Interrupted by SIGINT; the outcome of a pending write is unknown.</summary>
     public const int Interrupted = 130;
 
-    /// <summary>What a failure of the client library means to a shell.</summary>
+    /// <summary>Maps an error of the client library to an exit code.</summary>
     public static int Of(KvorumClientException failure) => failure switch
     {
         KvorumUnavailableException => Unavailable,
@@ -39,14 +39,14 @@ internal static class ExitCode
     };
 }
 
-/// <summary>The user asked for something that cannot be understood; nothing was tried.</summary>
+/// <summary>Invalid arguments or settings. The command has not attempted anything.</summary>
 internal sealed class UsageException(string message, Exception? inner = null) : Exception(message, inner)
 {
     /// <summary>For malformed stdin: the message without the position and other hints about that input.</summary>
     public string? Problem { get; init; }
 }
 
-/// <summary>A command that ends with a message and a code of <see cref="ExitCode"/>.</summary>
+/// <summary>Ends a command with a message and an <see cref="ExitCode"/>.</summary>
 internal sealed class CommandFailedException(int code, string message, FailureCauses causes = default)
     : Exception(message)
 {

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Commands;
 
 /// <summary>
-/// A script's background job inherits an ignored SIGINT, and the runtime then installs no handler. A parent that waits
-/// for signals itself may pass them on blocked.
+/// Restores the default handling of SIGINT and SIGTERM. A script's background job inherits an ignored SIGINT, for which
+/// .NET installs no handler, and a parent process may leave the signals blocked.
 /// </summary>
 internal static partial class InheritedSignals
 {
@@ -13,7 +13,9 @@ internal static partial class InheritedSignals
     private const nint Default = 0;
     private const nint Ignore = 1;
 
-    /// <summary>Call it before the console or any signal is used: the runtime looks only once.</summary>
+    /// <summary>
+    /// Resets and unblocks both signals. Call it before using the console or any signal, because .NET checks only once.
+    /// </summary>
     public static void Reset()
     {
         if (OperatingSystem.IsWindows())
@@ -21,7 +23,7 @@ internal static partial class InheritedSignals
             return;
         }
 
-        // Larger than any struct sigaction, which begins with the handler, and than any sigset_t.
+        // These buffers fit any platform's sigset_t and struct sigaction, whose first field is the handler.
         Span<nint> action = stackalloc nint[32];
         Span<nint> signals = stackalloc nint[32];
         foreach (var signal in (ReadOnlySpan<int>)[Interrupt, Terminate])

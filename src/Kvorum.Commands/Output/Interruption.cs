@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Commands;
 
 /// <summary>
-/// Lets long work end well on Ctrl-C or SIGTERM: the first one asks for the end, and the summary so far is printed; a
-/// second one ends the process at once.
+/// Turns the first Ctrl-C or SIGTERM into a cancellation, so that a command can finish cleanly and print its results. A
+/// second signal ends the process immediately.
 /// </summary>
 internal static class Interruption
 {
@@ -16,7 +16,9 @@ internal static class Interruption
         return await work(asked.Token).ConfigureAwait(false);
     }
 
-    /// <summary>For work that has files to remove: a closed terminal and Ctrl-\ ask for the end, too.</summary>
+    /// <summary>
+    /// Runs work that must delete temporary files, so SIGHUP (a closed terminal) and SIGQUIT also cancel it.
+    /// </summary>
     public static Task<int> RunWithCleanupAsync(Func<CancellationToken, Task<int>> work) => RunAsync(async stop =>
     {
         using var asked = CancellationTokenSource.CreateLinkedTokenSource(stop);

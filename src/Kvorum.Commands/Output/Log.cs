@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands;
 
-/// <summary>Every log line of 'serve' itself; ids from 3000, never reused.</summary>
+/// <summary>The log messages of the 'serve' command. Event ids start at 3000 and are never reused.</summary>
 internal static partial class Log
 {
     [LoggerMessage(3000, LogLevel.Warning, "Setting: {Warning}")]

@@ -2,7 +2,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands;
 
-/// <summary>Creates files whose permissions matter.</summary>
+/// <summary>Creates files with exact permissions.</summary>
 internal static class NewFile
 {
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;

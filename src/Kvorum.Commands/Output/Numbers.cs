@@ -4,10 +4,10 @@ using Kvorum.Protocol.Units;
 
 namespace Kvorum.Commands;
 
-/// <summary>Options that take a number in a range, refused in words of ours.</summary>
+/// <summary>Creates numeric options and arguments with range checks and Kvorum's own error messages.</summary>
 internal static class Numbers
 {
-    /// <summary>Throws a <see cref="FormatException"/> with what was expected.</summary>
+    /// <summary>Parses a number, or throws a <see cref="FormatException"/> that names the expected input.</summary>
     public delegate long Reader(string text, long min, long max);
 
     public static Option<long?> Option(string name, long min, long max, Reader? read = null) => new(name)

@@ -6,7 +6,7 @@ using System.Text.Json.Nodes;
 
 namespace Kvorum.Commands;
 
-/// <summary>How a command prints what it found: for people, for programs, or for a shell.</summary>
+/// <summary>The --output formats (table, json and simple), and helpers for building JSON output.</summary>
 internal static class OutputFormat
 {
     public const string Table = "table";
@@ -71,12 +71,13 @@ internal static class OutputFormat
     /// <summary>One JSON value on one line, for commands that print as long as they run.</summary>
     public static string Line(JsonNode node) => Text(json => node.WriteTo(json), isIndented: false);
 
-    /// <summary>Text as it is, not escaped for web pages.</summary>
+    /// <summary>JSON writer options that do not escape HTML-sensitive or ordinary non-ASCII characters.</summary>
     public static JsonWriterOptions WriterOptions(bool isIndented) =>
         new() { Indented = isIndented, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>
-    /// Prints a document as it is, or for a shell: a line for each of its values, such as <c>faults.crash, 12</c>.
+    /// Prints a JSON document unchanged or, in the simple format, as one line per value, such as <c>faults.crash,
+    /// 12</c>.
     /// </summary>
     public static void Print(string format, string document)
     {

@@ -3,10 +3,10 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands;
 
-/// <summary>Every path that a command takes passes through here, so that all follow <see cref="TypedPath"/>.</summary>
+/// <summary>Resolves every path argument, so that all commands follow the rules of <see cref="TypedPath"/>.</summary>
 internal static class PathArgument
 {
-    /// <exception cref="UsageException">It is empty, or its meaning is unclear.</exception>
+    /// <exception cref="UsageException">The path is empty or ambiguous.</exception>
     [return: NotNullIfNotNull(nameof(text))]
     public static string? Read(string name, string? text, Func<string, bool>? isInUse = null)
     {

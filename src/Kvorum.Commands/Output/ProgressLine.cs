@@ -4,8 +4,8 @@ using System.Globalization;
 namespace Kvorum.Commands;
 
 /// <summary>
-/// A line on stderr that is rewritten while long work goes on, and gone at its end. Only on a terminal: elsewhere
-/// nothing is printed. It has no colours, so that NO_COLOR changes nothing.
+/// A status line on stderr that is redrawn during long work and erased afterwards. It appears only on a terminal, and
+/// uses no colours, so NO_COLOR does not matter.
 /// </summary>
 internal sealed class ProgressLine : IDisposable
 {
@@ -20,21 +20,21 @@ internal sealed class ProgressLine : IDisposable
     private int _width;
     private bool _isOver;
 
-    /// <param name="text">What the line says now; asked for on another thread.</param>
+    /// <param name="text">Returns the line's current text. It is called on a timer thread.</param>
     public ProgressLine(Func<string> text)
     {
         _text = text;
         _timer = IsShown ? new Timer(_ => Show(), null, Period, Period) : null;
     }
 
-    /// <summary>Somebody may see it.</summary>
+    /// <summary>Whether stderr is a terminal that can show the line.</summary>
     public static bool IsShown { get; } =
         !Console.IsErrorRedirected && Environment.GetEnvironmentVariable("TERM") is not "dumb";
 
-    /// <summary>A bar for work of known size, with the time that is left if it goes on like this.</summary>
+    /// <summary>Creates a progress bar with an estimate of the remaining time.</summary>
     /// <param name="what">What is being done.</param>
     /// <param name="done">How much of it is done, 0 to 1.</param>
-    /// <param name="detail">What stands behind the percentage; may be empty.</param>
+    /// <param name="detail">Returns optional text to show after the percentage.</param>
     public static ProgressLine Bar(string what, Func<double> done, Func<string>? detail = null)
     {
         var clock = Stopwatch.StartNew();
@@ -48,14 +48,14 @@ internal sealed class ProgressLine : IDisposable
         });
     }
 
-    /// <summary>"[######------]".</summary>
+    /// <summary>Draws a bar such as "[######------]".</summary>
     public static string Draw(double part)
     {
         var full = (int)(Math.Clamp(part, 0, 1) * BarWidth);
         return $"[{new string('#', full)}{new string('-', BarWidth - full)}]";
     }
 
-    /// <summary>Prints a line that stays, above this one.</summary>
+    /// <summary>Prints a permanent line above the progress line.</summary>
     public void Say(string line)
     {
         lock (_lock)

@@ -5,12 +5,12 @@ using Spectre.Console.Rendering;
 
 namespace Kvorum.Commands;
 
-/// <summary>Keys and values on a terminal: any bytes, and none of them may act on it.</summary>
+/// <summary>Escapes and truncates arbitrary bytes, so that they are safe to print on a terminal.</summary>
 internal static class ShownText
 {
     private const string Cut = "…";
 
-    /// <summary>Text as it is; control characters and bytes that are no UTF-8 as \n, \u001b, \xff.</summary>
+    /// <summary>Decodes UTF-8, and escapes control characters and invalid bytes, as in \n, \u001b and \xff.</summary>
     public static string Of(ReadOnlySpan<byte> bytes)
     {
         var shown = new StringBuilder(bytes.Length);
@@ -45,7 +45,7 @@ internal static class ShownText
         return shown.ToString();
     }
 
-    /// <summary>The beginning of a text that fits into so many cells of a terminal.</summary>
+    /// <summary>Truncates a text, with an ellipsis, to the given number of terminal cells.</summary>
     public static string Fit(string text, int cellsMax)
     {
         if (text.Length <= cellsMax && CellsOf(text) <= cellsMax)
@@ -70,10 +70,12 @@ internal static class ShownText
         return text[..length] + Cut;
     }
 
-    /// <summary>How many cells of a terminal a text takes: none for an accent of its own, two for 漢.</summary>
+    /// <summary>A text's width in terminal cells. A combining accent takes none, and 漢 takes two.</summary>
     public static int CellsOf(string text) => new Segment(text).CellCount();
 
-    /// <summary>Controls move the cursor or worse, and formats turn the direction of writing.</summary>
+    /// <summary>
+    /// Whether a character affects the terminal: a control character, a line separator or a bidirectional control.
+    /// </summary>
     private static bool IsActive(Rune rune) => Rune.GetUnicodeCategory(rune)
         is UnicodeCategory.Control or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator
         || rune.Value is (>= 0x202A and <= 0x202E) or (>= 0x2066 and <= 0x2069);

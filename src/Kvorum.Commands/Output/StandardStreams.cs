@@ -23,14 +23,16 @@ internal static partial class StandardStreams
     public static bool OwnsTerminal =>
         OperatingSystem.IsWindows() ? !Console.IsInputRedirected : ForegroundGroup(Input) == OwnGroup();
 
-    /// <summary>Whether stderr is a terminal whose foreground job is another, such as the shell.</summary>
+    /// <summary>Whether this process is a background job of the terminal on stderr.</summary>
     public static bool IsInBackground =>
         !OperatingSystem.IsWindows() && ForegroundGroup(Error) is > 0 and var group && group != OwnGroup();
 
     /// <summary>POLLERR, POLLHUP and POLLNVAL. macOS reports the last for every device, such as /dev/null.</summary>
     private static int Broken => 0x08 | 0x10 | (OperatingSystem.IsMacOS() ? 0 : 0x20);
 
-    /// <summary>macOS reports nothing about a file for which no event is wanted.</summary>
+    /// <summary>
+    /// The events to poll for. macOS reports no errors for a descriptor unless some event is requested.
+    /// </summary>
     private static short Wanted => OperatingSystem.IsMacOS() ? Writable : default;
 
     /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
@@ -53,7 +55,9 @@ internal static partial class StandardStreams
         return wasPressed;
     }
 
-    /// <summary>Writes to stdout or stderr. The console's streams first send escape codes to a terminal.</summary>
+    /// <summary>
+    /// Writes directly to stdout or stderr, because .NET's console streams would first send escape codes to a terminal.
+    /// </summary>
     /// <exception cref="IOException">The reader is gone, or the file is full.</exception>
     public static void Write(bool isError, ReadOnlySpan<byte> bytes)
     {

@@ -22,7 +22,7 @@ internal static class Suggestion
             .FirstOrDefault();
     }
 
-    /// <summary>Whether so many edits turn one into the other, ignoring case, dashes and underscores.</summary>
+    /// <summary>Whether two names are within the given edit distance, ignoring case, dashes and underscores.</summary>
     public static bool IsWithin(int edits, string typed, string name) => typed.Length <= TypedLengthMax
         && Distance(Letters(typed.ToLowerInvariant()), Letters(name.ToLowerInvariant())) <= edits;
 

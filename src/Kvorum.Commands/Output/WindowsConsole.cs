@@ -24,7 +24,7 @@ internal static partial class WindowsConsole
         }
     }
 
-    /// <summary>Chooses UTF-8 and escape sequences. Call it before the console is used.</summary>
+    /// <summary>Enables UTF-8 and ANSI escape sequences. Call it before the console is used.</summary>
     public static void Prepare()
     {
         if (!OperatingSystem.IsWindows())
@@ -32,7 +32,7 @@ internal static partial class WindowsConsole
             return;
         }
 
-        // The code page belongs to the console, which outlives this process. It is 0 without a console.
+        // Restore the code page on exit, because the console outlives this process. It is 0 if there is no console.
         if (GetConsoleOutputCP() is not 0 and var former && former != Utf8.CodePage)
         {
             _ = SetConsoleOutputCP(Utf8.CodePage);

@@ -8,7 +8,7 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Quotas;
 
-/// <summary>'kvorum usage': what fills the store, and who causes the load.</summary>
+/// <summary>'kvorum usage': shows the storage used by each prefix and the load caused by each user.</summary>
 internal static class UsageCommand
 {
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
@@ -44,7 +44,7 @@ internal static class UsageCommand
         });
     }
 
-    /// <summary>Of all members, not only those among the endpoints.</summary>
+    /// <summary>Sums the load over all members, including those that are not among the endpoints.</summary>
     private static async Task<ClusterLoad> LoadAsync(KvorumClient cluster, CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, SurveyTimeout, cancel)

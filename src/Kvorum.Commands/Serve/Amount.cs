@@ -2,14 +2,18 @@ using Kvorum.Protocol.Units;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>A valid number beyond the limits of its setting.</summary>
-/// <param name="nearest">The limit as the setting reads it; null if the number is not above 0.</param>
+/// <summary>A well-formed number that is outside its setting's range.</summary>
+/// <param name="nearest">
+/// The nearest allowed value, as text for the setting; null if the number is not positive.
+/// </param>
 internal sealed class OutOfRangeException(string expected, string? nearest) : FormatException(expected)
 {
     public string? Nearest { get; } = nearest;
 }
 
-/// <summary>Counts, sizes and durations within limits; a <see cref="FormatException"/> says what is valid.</summary>
+/// <summary>
+/// Parses counts, sizes and durations within limits. A <see cref="FormatException"/> names the valid input.
+/// </summary>
 internal static class Amount
 {
     private const decimal RetentionMax = 10 * 366 * Quantity.Day;
@@ -21,7 +25,9 @@ internal static class Amount
         Quantity.Bytes(text), bytesMin, bytesMax,
         $"bytes from {bytesMin} to {bytesMax}, or with a unit such as 512KiB or 64MiB");
 
-    /// <summary>As etcd reads it: 0 is the default (null here), a negative number means any size.</summary>
+    /// <summary>
+    /// Parses a quota as etcd does: 0 selects the default (null), and a negative number means unlimited.
+    /// </summary>
     public static long? Quota(string text) => Quantity.Bytes(text) switch
     {
         < 0 => long.MaxValue,
@@ -29,7 +35,9 @@ internal static class Amount
         _ => Bytes(text, 0, 1L << 50),
     };
 
-    /// <summary>A bare number counts milliseconds, as in etcd's settings, unless it needs a unit.</summary>
+    /// <summary>
+    /// Parses a duration. A bare number means milliseconds, as in etcd, unless <paramref name="needsUnit"/> is set.
+    /// </summary>
     public static TimeSpan Duration(string text, long millisecondsMin, long millisecondsMax, bool needsUnit = false) =>
         Time(
             text, needsUnit ? null : 1, millisecondsMin, millisecondsMax,
@@ -42,11 +50,13 @@ internal static class Amount
             $"seconds from {millisecondsMin / Quantity.Second} to {millisecondsMax / Quantity.Second}")
         + ", or a duration such as 5s or 2m");
 
-    /// <summary>How much history is kept; a bare number counts hours, as in etcd.</summary>
+    /// <summary>Parses a history retention. A bare number means hours, as in etcd.</summary>
     public static TimeSpan Retention(string text) => Time(
         text, Quantity.Hour, 0, RetentionMax, "hours, or a duration such as 7d, 30m or 1h30m, at most 10 years");
 
-    /// <summary>Requires a unit: a bare number means milliseconds in some settings and hours in another.</summary>
+    /// <summary>
+    /// Parses a duration that must have a unit, because a bare number means milliseconds or hours in other settings.
+    /// </summary>
     public static TimeSpan Interval(string text) => Quantity.Milliseconds(text, 1, RetentionMax) is > 0 and var number
         && !char.IsLetter(text.TrimEnd()[^1]) && !text.Contains(':', StringComparison.Ordinal)
         ? throw new FormatException(
@@ -56,12 +66,12 @@ internal static class Amount
     public static TimeSpan ShortInterval(string text) =>
         Time(text, null, 0, RetentionMax, "a duration with its unit, such as 400ms or 5s");
 
-    /// <summary>A duration or 0. A bare number counts nanoseconds, as in etcd's file.</summary>
+    /// <summary>Parses a duration, or 0. A bare number means nanoseconds, as in etcd's configuration file.</summary>
     public static TimeSpan GoDuration(string text, TimeSpan min)
     {
         const decimal Nanosecond = 0.000_001m;
 
-        // Timers cannot wait much longer.
+        // The limit of 30 days is close to the longest wait that a timer supports.
         var (max, range) = min > TimeSpan.Zero
             ? (30 * Quantity.Day, $", from {min.TotalMilliseconds}ms to 720h")
             : (long.MaxValue * Nanosecond, "");

@@ -28,12 +28,12 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         }
     }
 
-    /// <summary>Each node's own settings over the shared ones.</summary>
+    /// <summary>Lists each node's settings, in which its own values override the shared ones.</summary>
     public IEnumerable<(string Name, Dictionary<string, GivenSetting> Settings)> All(
         IReadOnlyDictionary<string, GivenSetting> shared) =>
         _nodes.Select(node => (node.Key, node.Value.Concat(shared).DistinctBy(pair => pair.Key).ToDictionary()));
 
-    /// <summary>Lays the settings of the named node over the shared ones, and adds the initial cluster.</summary>
+    /// <summary>Merges the named node's settings into the shared ones, and derives the initial cluster.</summary>
     /// <param name="above">The flags and variables, which override the file.</param>
     public void Select(Dictionary<string, GivenSetting> shared, IReadOnlyDictionary<string, GivenSetting> above)
     {
@@ -51,7 +51,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
 
         if (!IsGiven("initial-cluster") && !IsGiven("join"))
         {
-            // The cluster's id depends on its first members, so a node that comes later must not change them.
+            // Omit nodes that join later, because the cluster id is derived from the initial members.
             string?[] members =
             [
                 .. _nodes.Where(node => node.Key == name || !ComesLater(node.Value))
@@ -65,7 +65,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
 
         if (own.ContainsKey("join"))
         {
-            shared.Remove("initial-cluster"); // It lists the first members.
+            shared.Remove("initial-cluster"); // A joining node is not an initial member.
         }
 
         foreach (var (key, value) in own)
@@ -73,7 +73,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
             shared[key] = value;
         }
 
-        // The other nodes know this one by the file's URL, wherever it listens.
+        // If a flag or variable overrides the listen URL, still advertise the file's URL, which the peers know.
         if (above.ContainsKey(Listening) && !above.ContainsKey("initial-cluster") && !above.ContainsKey("join")
             && shared.TryGetValue(Listening, out var known))
         {

@@ -5,7 +5,9 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>'kvorum config': what 'serve' would make of the same flags, variables and file.</summary>
+/// <summary>
+/// 'kvorum config': checks and prints the settings that 'serve' would use with the same flags, variables and file.
+/// </summary>
 internal static class ConfigCommand
 {
     public static Command Create()
@@ -27,7 +29,7 @@ internal static class ConfigCommand
             }
             catch (UsageException e) when (parsed.Format() == OutputFormat.Json)
             {
-                // The verdict is this command's result, and a script that reads no document may see no problem.
+                // Also print the error as JSON, because a script could mistake empty output for success.
                 Console.WriteLine(OutputFormat.Document(new JsonObject { ["error"] = e.Message }));
                 throw;
             }

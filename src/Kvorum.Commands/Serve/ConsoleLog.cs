@@ -8,10 +8,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Log lines to a stream, written by one thread so that a slow reader never holds up a node.</summary>
+/// <summary>
+/// A logger factory that writes lines on a background thread, so that a slow reader never blocks the node.
+/// </summary>
 internal sealed class ConsoleLoggerFactory : ILoggerFactory
 {
-    /// <summary>The most lines waiting; more are dropped and counted.</summary>
+    /// <summary>The maximum number of queued lines. Further ones are dropped and counted.</summary>
     public const int QueueMax = 8192;
 
     private readonly BlockingCollection<string> _queue = new(QueueMax);
@@ -54,14 +56,14 @@ internal sealed class ConsoleLoggerFactory : ILoggerFactory
         }
         catch (InvalidOperationException)
         {
-            // The log was closed a moment ago: this line came too late, like those that find the queue full.
+            // The log has just been closed, so the line counts as dropped.
         }
 
         Interlocked.Increment(ref _dropped);
     }
 
     /// <summary>
-    /// Writes out what waits, for at most a second: a reader that has gone must not keep the process alive.
+    /// Flushes the queue for at most a second, so that a stalled reader cannot keep the process alive.
     /// </summary>
     public void Dispose()
     {
@@ -105,7 +107,7 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    // The web host's own chatter is of interest only when something is wrong there.
+    // ASP.NET Core's own categories are logged only from the warning level up.
     public bool IsEnabled(LogLevel logLevel) =>
         logLevel != LogLevel.None
         && logLevel >= factory.Level
@@ -161,7 +163,7 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
             json.WriteNumber("event", id.Id);
             json.WriteString("message", message);
 
-            // etcd's names, for the collectors that were set up for it.
+            // Repeat the fields under etcd's names, for log collectors that were configured for etcd.
             json.WriteString("ts", TextOf(time, "ffffff"));
             json.WriteString("logger", category);
             json.WriteString("caller", $"{category}:{id.Id}");

@@ -11,12 +11,12 @@ internal sealed record EffectiveSetting(string Name, string? Value, SettingOrigi
     public string Source => Origin.ToString().ToLowerInvariant();
 }
 
-/// <summary>What 'kvorum config' checks and prints.</summary>
+/// <summary>Validates settings and computes their effective values for 'kvorum config'.</summary>
 internal static partial class EffectiveSettings
 {
     public const string Hidden = "(hidden)";
 
-    /// <summary>Runs the checks of a start that only read, and that do not depend on a running node.</summary>
+    /// <summary>Runs the read-only startup checks that need no running node, and lists every setting's value.</summary>
     /// <param name="settings">Completed settings.</param>
     /// <exception cref="UsageException">A setting, or a certificate or key that it names, is invalid.</exception>
     public static IReadOnlyList<EffectiveSetting> Of(
@@ -90,7 +90,9 @@ internal static partial class EffectiveSettings
         _ => setting.DefaultText,
     };
 
-    /// <summary>A key of --auth-token is a file's name, but it may have been mistaken for the key itself.</summary>
+    /// <summary>
+    /// Masks secrets in a value. The key paths of --auth-token are masked too, in case a user gave the key itself.
+    /// </summary>
     private static string Shown(string name, string text) => name switch
     {
         "join-password" or "initial-cluster-token" => Hidden,

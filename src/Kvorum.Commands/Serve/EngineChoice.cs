@@ -3,26 +3,28 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Where a node keeps its rows.</summary>
+/// <summary>The storage engines that a node can use.</summary>
 internal enum EngineKind
 {
     Memory,
     RocksDb,
 }
 
-/// <summary>Which engine a data directory has, and the one to open there.</summary>
+/// <summary>Detects a data directory's storage engine, and selects the one to open.</summary>
 internal static class EngineChoice
 {
     public const string RocksDbName = "rocksdb";
 
-    /// <summary>The engine on disk, inside of a node's data directory.</summary>
+    /// <summary>The name of RocksDB's subdirectory in a node's data directory.</summary>
     public const string DirectoryName = "engine";
 
     public static string PathIn(string dataPath) => Path.Combine(dataPath, DirectoryName);
 
     public static string NameOf(EngineKind engine) => engine is EngineKind.RocksDb ? RocksDbName : StorageEngine.Memory;
 
-    /// <exception cref="UsageException">RocksDB is asked for and not there; the message names the package.</exception>
+    /// <exception cref="UsageException">
+    /// RocksDB is requested but not installed; the message names the package.
+    /// </exception>
     public static void DemandInstalled(EngineKind? engine)
     {
         if (engine is EngineKind.RocksDb && RocksLibrary.Missing is { } reason)
@@ -31,9 +33,11 @@ internal static class EngineChoice
         }
     }
 
-    /// <summary>As the directory has it, when nothing else is asked for.</summary>
+    /// <summary>
+    /// Selects the requested engine, or else the one that the directory uses. Null means the memory engine.
+    /// </summary>
     /// <exception cref="UsageException">
-    /// The directory keeps its rows otherwise, or RocksDB is not installed: the message says what to do.
+    /// The memory engine is requested for a RocksDB directory, or RocksDB is not installed.
     /// </exception>
     public static StorageEngine? Of(EngineKind? asked, string dataPath, RocksOptions options)
     {

@@ -10,7 +10,7 @@ using Command = System.CommandLine.Command;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>'kvorum engine': how a node keeps its rows.</summary>
+/// <summary>'kvorum engine convert': converts a stopped node's data to the other storage engine.</summary>
 internal static class EngineCommand
 {
     private const string Name = "kvorum engine convert";
@@ -95,7 +95,7 @@ internal static class EngineCommand
             result = WithProgress("writing a snapshot", progress => conversion.ToMemory(engine, progress));
         }
 
-        // By its last name it is no engine any more, whatever ends this process now.
+        // Rename before deleting, so that a crash cannot leave a partly deleted engine in use.
         var converted = $"{path}.converted";
         DeleteLeftOver(converted);
         Move(path, converted);
@@ -103,7 +103,7 @@ internal static class EngineCommand
         return result;
     }
 
-    /// <summary>Under another name until it is complete.</summary>
+    /// <summary>Builds the RocksDB directory under a temporary name, and renames it when it is complete.</summary>
     private static ConversionResult ToDisk(EngineConversion conversion, string path)
     {
         var making = $"{path}.tmp";
@@ -125,7 +125,7 @@ internal static class EngineCommand
         new FileDisk().SyncDirectory(Path.GetDirectoryName(to) ?? to);
     }
 
-    /// <summary>Of a conversion that was killed.</summary>
+    /// <summary>Deletes a directory left by a conversion that was killed.</summary>
     private static void DeleteLeftOver(string path)
     {
         if (Directory.Exists(path))

@@ -9,7 +9,7 @@ internal static class EtcdCommandLine
     /// <summary>Hidden flag: the program stands in for etcd, and takes some of its defaults.</summary>
     public const string AsEtcd = "as-etcd";
 
-    /// <summary>The first line is what deployment tools parse.</summary>
+    /// <summary>The output of 'etcd --version'. Deployment tools parse its first line.</summary>
     public static string Version =>
         $"etcd Version: {Server.Etcd.EtcdVersion.Server}\nKvorum Version: {ServerVersion.Text}";
 
@@ -24,7 +24,9 @@ internal static class EtcdCommandLine
         return Path.GetFileName(path) is "etcd" or "etcd.exe";
     }
 
-    /// <summary>Other commands are returned as they are.</summary>
+    /// <summary>
+    /// Normalizes the flags of 'serve', 'config' and etcd-style command lines. Other commands are returned unchanged.
+    /// </summary>
     public static string[] Translate(string[] args, bool isNamedEtcd, Func<string, string?> variable)
     {
         if (args is ["serve", .. var rest])
@@ -49,7 +51,9 @@ internal static class EtcdCommandLine
         return isEtcd ? ["serve", $"--{AsEtcd}", .. words] : args;
     }
 
-    /// <summary>Go's flags have one dash or two, and "--flag=" has an empty value.</summary>
+    /// <summary>
+    /// Converts Go-style flags, which may have one dash or two, and where "--flag=" means an empty value.
+    /// </summary>
     private static IEnumerable<(string Name, string[] Words)> Normalize(string[] args)
     {
         for (var i = 0; i < args.Length; i++)
@@ -76,7 +80,10 @@ internal static class EtcdCommandLine
         }
     }
 
-    /// <summary>Such a flag never takes the next word, and 'kvorum -v' must not start a node.</summary>
+    /// <summary>
+    /// Whether this is one of etcd's obsolete flags. They never consume the next word, and do not start a node: 'kvorum
+    /// -v' must not.
+    /// </summary>
     private static bool IsObsolete(string name) => EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete;
 
     private static string? NameOf(string word)

@@ -2,15 +2,19 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The ETCD_* variables and ETCD_CONFIG_FILE, which rank below Kvorum's own sources.</summary>
+/// <summary>
+/// Reads the ETCD_* variables and ETCD_CONFIG_FILE, which have lower precedence than Kvorum's own settings.
+/// </summary>
 internal static class EtcdEnvironment
 {
     public const string Prefix = "ETCD_";
 
-    /// <summary>The image and the systemd unit repeat their KVORUM_DATA_DIR here to mark it as a default.</summary>
+    /// <summary>
+    /// The variable in which the container image and the systemd unit repeat KVORUM_DATA_DIR, to mark it as a default.
+    /// </summary>
     public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
 
-    /// <summary>The settings that decide which data a node opens, and as whom.</summary>
+    /// <summary>The settings that determine a node's identity and data directory.</summary>
     private static readonly string[] Identity =
     [
         "name", "data-dir", "wal-dir", "initial-cluster", "initial-cluster-state", "initial-cluster-token",
@@ -37,7 +41,7 @@ internal static class EtcdEnvironment
             new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given, above: own);
         }
 
-        // One line for all: Kubernetes defines many such variables for a service named etcd.
+        // Use a single warning, because Kubernetes defines many such variables for a service named etcd.
         string[] unknown =
         [
             .. environment.Keys.Where(name => name.StartsWith(Prefix, StringComparison.Ordinal))
@@ -73,7 +77,10 @@ internal static class EtcdEnvironment
         }
     }
 
-    /// <summary>With a file, etcd ignores flags and variables, so they do not say where its data is.</summary>
+    /// <summary>
+    /// Drops identity settings that an etcd configuration file lacks, because etcd ignores flags and variables when it
+    /// has a file.
+    /// </summary>
     public static void KeepIdentityOfFile(
         Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
         Ignore(
@@ -81,9 +88,10 @@ internal static class EtcdEnvironment
             "the file alone names the node and its directories, as for etcd", warnings);
 
     /// <summary>
-    /// The default directory gives way to the one in a settings file or ETCD_DATA_DIR, unless it holds a node.
+    /// Drops the image's default data directory in favour of a settings file or ETCD_DATA_DIR, unless it already holds
+    /// a node.
     /// </summary>
-    /// <returns>The default directory, if it stays for that reason.</returns>
+    /// <returns>The default directory if it is kept because it holds a node; otherwise null.</returns>
     private static string? DropImageDirectory(
         IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own)
     {
@@ -97,7 +105,8 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// If Kvorum's own sources alone open a node, variables that describe another member are an etcd's on this machine.
+    /// Ignores ETCD_* identity variables that conflict with the existing node which Kvorum's own settings select. They
+    /// belong to an etcd on the same machine.
     /// </summary>
     private static void KeepExistingNode(
         Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> given, ICollection<string> warnings,
@@ -134,7 +143,9 @@ internal static class EtcdEnvironment
         Ignore(given, added, $"the node in {TypedText.Quote(path)} keeps its identity and data", warnings);
     }
 
-    /// <summary>For variables that do not name the node's directory.</summary>
+    /// <summary>
+    /// Whether an ETCD_* setting is meant for another node, given that the variables do not name this node's directory.
+    /// </summary>
     private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
     {
         "force-new-cluster" => true,
@@ -155,7 +166,7 @@ internal static class EtcdEnvironment
         }
     }
 
-    /// <summary>Null if a value is wrong, which the caller reports.</summary>
+    /// <summary>Parses only the identity settings; null if one is invalid, which is reported later.</summary>
     private static ServeSettings? SettingsOf(Dictionary<string, GivenSetting> given)
     {
         var errors = new List<string>();

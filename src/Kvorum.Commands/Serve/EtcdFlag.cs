@@ -12,11 +12,15 @@ internal enum Treatment
 }
 
 /// <summary>Flags of etcd that are treated alike: one row of <see cref="EtcdFlagTable"/> and of the manual.</summary>
-/// <param name="Flags">Separated by spaces. A flag that is not honored is a switch, or ends in '='.</param>
-/// <param name="Note">Why, or what to use instead; for an honored flag, how it differs from etcd's.</param>
+/// <param name="Flags">
+/// The flag names, separated by spaces. An ignored or refused flag ends in '=' if it takes a value.
+/// </param>
+/// <param name="Note">
+/// The reason or alternative for an unsupported flag, or how an honored flag differs from etcd's.
+/// </param>
 internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Note = "")
 {
-    /// <summary>Before a name that etcd knows with and without this prefix.</summary>
+    /// <summary>Marks a flag that etcd accepts both with and without "experimental-".</summary>
     public const string EitherPrefix = "[experimental-]";
 
     private static readonly string[] Prefixes = ["", "experimental-"];
@@ -24,10 +28,13 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
     /// <summary>The setting that honored flags stand for, if its name differs.</summary>
     public string? Setting { get; init; }
 
-    /// <summary>The value that asks for what Kvorum does anyway.</summary>
+    /// <summary>The value that matches Kvorum's own behaviour, and is therefore accepted silently.</summary>
     public string? Unless { get; init; }
 
-    /// <summary>etcd ignores the flags once a member has data. Before that, ignoring them splits the cluster.</summary>
+    /// <summary>
+    /// Whether etcd uses the flags only until a member has data. Ignoring them on a first start would split the
+    /// cluster.
+    /// </summary>
     public bool IsForFirstStart { get; init; }
 
     public IEnumerable<EtcdFlag> Expand() =>
@@ -38,14 +45,16 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
 }
 
 /// <summary>One flag of etcd.</summary>
-/// <param name="Key">The name under which its value is kept; the same for all names of a setting.</param>
-/// <param name="HasValue">False for a switch, and for an honored flag, whose setting says it.</param>
+/// <param name="Key">The setting's canonical name, shared by all of its aliases.</param>
+/// <param name="HasValue">
+/// Whether an ignored or refused flag takes a value. For an honored flag, its setting decides.
+/// </param>
 internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlagRow Row)
 {
     public string Variable => $"ETCD_{Name.Replace('-', '_').ToUpperInvariant()}";
 
-    /// <summary>Reports a value of a flag that is not honored.</summary>
-    /// <param name="isIdle">etcd would ignore it too, so it is not refused.</param>
+    /// <summary>Adds a warning or an error for a flag that Kvorum does not honor.</summary>
+    /// <param name="isIdle">Whether etcd would ignore the flag too, in which case it only causes a warning.</param>
     public void Judge(GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
     {
         var text = Server.TypedText.Clean(value.Text);
@@ -77,7 +86,9 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
         }
     }
 
-    /// <summary>A value without an effect is not checked: a later etcd may accept more than today's.</summary>
+    /// <summary>
+    /// Normalizes a switch's value. Other values are not validated, because a later etcd may accept more.
+    /// </summary>
     private string Canonical(string text) =>
         HasValue || Row == EtcdFlagTable.Obsolete ? text : SettingText.Boolean(text) ? "true" : "false";
 }

@@ -17,10 +17,10 @@ internal static class EtcdFlagTable
 
     public static EtcdFlag? Find(string name) => All.FirstOrDefault(flag => flag.Name == name);
 
-    /// <summary>The name under which the value of a flag of either program is kept; null for an unknown flag.</summary>
+    /// <summary>The canonical setting name for a Kvorum or etcd flag; null for an unknown flag.</summary>
     public static string? KeyOf(string name) => ServeSettingsTable.Find(name)?.Name ?? Find(name)?.Key;
 
-    /// <summary>Whether a flag of either program may stand without a value.</summary>
+    /// <summary>Whether a Kvorum or etcd flag may be given without a value.</summary>
     public static bool IsSwitch(string name) => ServeSettingsTable.Find(KeyOf(name) ?? "")?.IsSwitch
         ?? Find(name) is { HasValue: false, Row.Treatment: not Honored };
 

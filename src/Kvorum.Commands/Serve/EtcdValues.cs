@@ -3,7 +3,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Replaces values that etcd starts with and Kvorum would refuse, each with a warning.</summary>
+/// <summary>Replaces values that etcd accepts but Kvorum would reject, with a warning for each.</summary>
 internal static class EtcdValues
 {
     public static void Adapt(Dictionary<string, GivenSetting> given, bool isEtcd, ICollection<string> warnings)
@@ -14,7 +14,7 @@ internal static class EtcdValues
             var isForEtcd = IsForEtcd(key, value, isEtcd);
             if (isForEtcd && UnknownItems(key, text) is [_, ..] unknown)
             {
-                // Only their names: an option of --auth-token may hold a secret.
+                // Show only the names, because an option of --auth-token may hold a secret.
                 var names = unknown.Select(item => SettingText.Shown(item.Split('=')[0]));
                 warnings.Add($"--{key}: ignoring {string.Join(", ", names)} ({value.Source})");
                 Replace(key, string.Join(',', ItemsOf(text).Except(unknown)) is [_, ..] rest ? rest : null);
@@ -28,7 +28,8 @@ internal static class EtcdValues
                 "auto-compaction-retention" => Retention(text, TextOf("auto-compaction-mode")),
                 "log-level" or "log-format" or "tls-max-version" => FailureOf(key, text) is null ? text : null,
 
-                // Templates of files have these without TLS. A flag or a variable is a demand, and is never dropped.
+                // File templates often set the certificate checks below without TLS. From a flag or variable they are
+                // deliberate, and are never dropped.
                 _ when !value.IsFromEtcdFile => WithinLimits(key, text),
                 "client-cert-auth" when text == "true" && !HasTls("") => "false",
                 "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
@@ -55,12 +56,14 @@ internal static class EtcdValues
 
         string TextOf(string key) => TypedText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
 
-        // Without TLS there are no certificates to demand, and etcd serves everybody.
+        // Without TLS, etcd ignores certificate requirements and serves all clients.
         bool HasTls(string port) => TextOf($"{port}cert-file") != "" || TextOf($"{port}trusted-ca-file") != ""
             || TextOf($"{port}auto-tls") is not ("" or "false");
     }
 
-    /// <summary>Kvorum's own flags, variables and files are strict, so that they reveal typing mistakes.</summary>
+    /// <summary>
+    /// Whether a value was written for etcd. Kvorum's own flags, variables and files stay strict, to reveal typos.
+    /// </summary>
     private static bool IsForEtcd(string key, GivenSetting value, bool isEtcd) => value.Origin switch
     {
         SettingOrigin.Flag => isEtcd && EtcdFlagTable.All.Any(flag => flag.Key == key),
@@ -71,7 +74,9 @@ internal static class EtcdValues
     private static string[] ItemsOf(string list) =>
         [.. list.Split(',').Select(TypedText.Clean).Where(item => item.Length > 0)];
 
-    /// <summary>The items that Kvorum cannot use, if the list allows no more without them.</summary>
+    /// <summary>
+    /// Returns the unsupported items of a list, provided that dropping them does not make the setting more permissive.
+    /// </summary>
     private static string[] UnknownItems(string key, string list) => (key, ItemsOf(list)) switch
     {
         ("cors", var origins) => [.. origins.Where(origin => !OptionCheck.IsOrigin(origin))],
@@ -86,14 +91,17 @@ internal static class EtcdValues
     };
 
     /// <summary>
-    /// etcd repeats a name for each of its peer URLs, and 'etcdctl member add' prints none for a member that has not
-    /// started yet.
+    /// Keeps one URL per named member. etcd repeats a name for each peer URL, and 'etcdctl member add' prints no name
+    /// for a member that has not started.
     /// </summary>
     private static string OneUrlEach(string members) => string.Join(
         ',',
         members.Split(',').Where(member => !member.StartsWith('=')).DistinctBy(member => member.Split('=')[0]));
 
-    /// <summary>As revisions, etcd takes a duration for its nanoseconds, which is more than there ever are.</summary>
+    /// <summary>
+    /// Adapts a retention value. In revision mode etcd reads a duration as its number of nanoseconds, which in effect
+    /// disables compaction.
+    /// </summary>
     private static string? Retention(string text, string mode)
     {
         try

@@ -14,10 +14,12 @@ internal enum SettingOrigin
 /// <param name="Place">The variable's name, or the file as messages show it.</param>
 internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? Place = null)
 {
-    /// <summary>From a file that was written for etcd, which starts with numbers that Kvorum would refuse.</summary>
+    /// <summary>
+    /// Whether the value comes from an etcd configuration file, which may hold numbers that Kvorum would reject.
+    /// </summary>
     public bool IsFromEtcdFile { get; init; }
 
-    /// <summary>For messages, such as "from environment KVORUM_NAME".</summary>
+    /// <summary>The value's origin for messages, such as "from environment KVORUM_NAME".</summary>
     public string Source => Origin switch
     {
         SettingOrigin.Flag => "from the command line",

@@ -2,10 +2,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The error that ends a node whose log is JSON, as one more line of that log.</summary>
+/// <summary>Writes a node's fatal error as a JSON log line, if its log format is JSON.</summary>
 internal static class JsonFailure
 {
-    /// <summary>For errors in the settings themselves, so it looks only at flags and variables.</summary>
+    /// <summary>
+    /// Whether the log format is JSON. It checks only flags and variables, so that it works when the settings are
+    /// invalid.
+    /// </summary>
     /// <param name="args">As <see cref="EtcdCommandLine.Translate"/> returns them.</param>
     public static bool IsWanted(string[] args, Func<string, string?> variable)
     {

@@ -9,7 +9,7 @@ internal static class LogOutputs
 
     private const string StandardOutput = "stdout";
 
-    /// <summary>Under systemd, stderr goes to the journal.</summary>
+    /// <summary>Parses --log-outputs. "systemd/journal" maps to stderr, which systemd sends to the journal.</summary>
     public static IReadOnlyList<string> Parse(string text) =>
     [
         .. SettingText.Words(text).Select(output => output switch

@@ -2,7 +2,9 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Checks the nodes of a cluster's file that were not named, as far as another machine can.</summary>
+/// <summary>
+/// Validates the other nodes in a cluster's settings file, as far as that is possible from this machine.
+/// </summary>
 internal static class OtherNodes
 {
     /// <param name="above">The flags and variables, which the other nodes may have too.</param>
@@ -20,7 +22,7 @@ internal static class OtherNodes
             select $"Node {node.Name}: {problem}";
     }
 
-    /// <summary>The first setting of each name counts.</summary>
+    /// <summary>Validates one node's settings. If a name occurs twice, its first value is used.</summary>
     private static List<string> ProblemsOf(IEnumerable<KeyValuePair<string, GivenSetting>> given)
     {
         var errors = new List<string>();
@@ -28,14 +30,14 @@ internal static class OtherNodes
             given.DistinctBy(pair => pair.Key).Where(pair => !IsPath(pair.Key)).ToDictionary(), errors);
         if (errors.Count == 0)
         {
-            // Whether a node may differ from the initial cluster depends on its data directory.
+            // Skip the check against the initial cluster, which depends on the node's data directory.
             (settings with { Server = settings.Server with { InitialCluster = [] } }).Complete(errors);
         }
 
         return errors;
     }
 
-    /// <summary>A path means something only on its node's machine.</summary>
+    /// <summary>Whether a setting is a path, which can be checked only on its node's machine.</summary>
     private static bool IsPath(string name) => ServeSettingsTable.Find(name)?.ValueName is "FILE" or "DIR" or "OUTPUTS";
 
     private static bool IsAddress(string name) =>

@@ -1,14 +1,14 @@
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Ends this process when the one that started it ends, however that one ended.</summary>
+/// <summary>Ends this process when its parent exits, for any reason.</summary>
 /// <remarks>
 /// The parent holds the other end of our stdin; the kernel closes it even on kill -9. PR_SET_PDEATHSIG would not do: it
 /// follows the parent's <i>thread</i>, and a thread of a pool may end long before its process.
 /// </remarks>
 internal static class ParentWatch
 {
-    /// <param name="onParentGone">Asks for a graceful stop; called once, on its own thread.</param>
-    /// <param name="stopMax">After it the process ends without further asking.</param>
+    /// <param name="onParentGone">Requests a graceful stop. It is called once, on a dedicated thread.</param>
+    /// <param name="stopMax">The time after which the process exits even if it has not stopped gracefully.</param>
     public static void Start(Action onParentGone, TimeSpan stopMax)
     {
         var thread = new Thread(() =>
@@ -17,7 +17,7 @@ internal static class ParentWatch
             Span<byte> ignored = stackalloc byte[64];
             while (input.Read(ignored) > 0)
             {
-                // Whatever is typed here means nothing; only the end counts.
+                // Discard all input, and wait for end-of-file.
             }
 
             onParentGone();

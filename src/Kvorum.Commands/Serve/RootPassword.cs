@@ -8,7 +8,7 @@ namespace Kvorum.Commands.Serve;
 /// <summary>--root-password-file: a node enables authentication itself, before it serves any client.</summary>
 internal static class RootPassword
 {
-    /// <summary>The limit of bcrypt.</summary>
+    /// <summary>The longest password that bcrypt supports.</summary>
     private const int BytesMax = 72;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
@@ -31,7 +31,7 @@ internal static class RootPassword
                 await EnableOnceAsync(client.Auth, password, log, cancel).ConfigureAwait(false);
                 return;
             }
-            catch (KvorumRefusedException e) when (++refusals == 2) // The first may be a race with another member.
+            catch (KvorumRefusedException e) when (++refusals == 2) // The first refusal may be a race with a peer.
             {
                 log.AuthNotEnabled(e.Message);
             }

@@ -2,10 +2,10 @@ using System.CommandLine;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>'kvorum serve': one node. Every setting also comes from the environment and a file.</summary>
+/// <summary>'kvorum serve': runs one node, configured by flags, environment variables or a file.</summary>
 internal static class ServeCommand
 {
-    /// <summary>Hidden: 'up' keeps the other end of stdin open for as long as it lives.</summary>
+    /// <summary>A hidden flag that ties a node's lifetime to 'up', which holds the other end of its stdin.</summary>
     public const string ExitWhenStdinCloses = "--exit-when-stdin-closes";
 
     public static Command Create()

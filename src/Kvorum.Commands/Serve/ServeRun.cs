@@ -7,17 +7,17 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The life of a 'serve' process: start, wait for a reason to end, stop.</summary>
+/// <summary>
+/// Runs a 'serve' process: starts the node, waits for a signal, its removal or a fatal error, and stops it.
+/// </summary>
 internal static class ServeRun
 {
-    /// <summary>
-    /// A graceful stop hands leadership over and closes files; after this long the process ends anyway.
-    /// </summary>
+    /// <summary>The time limit for a graceful stop, which transfers leadership and closes files.</summary>
     public static readonly TimeSpan StopMax = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// A removed node with --auto-join would join again as soon as its supervisor restarts it. This is the time for
-    /// whoever removed it to stop it for good.
+    /// How long a removed node with --auto-join waits before it exits, so that the operator can stop it permanently.
+    /// Otherwise its supervisor would restart it, and it would join again.
     /// </summary>
     private static readonly TimeSpan RejoinPause = TimeSpan.FromMinutes(1);
 
@@ -41,7 +41,7 @@ internal static class ServeRun
         ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
         Task<string>? serviceStop)
     {
-        FileDescriptors.RaiseLimit(); // The native runtime, unlike the ordinary one, keeps the usual 1,024.
+        FileDescriptors.RaiseLimit(); // Unlike the regular runtime, Native AOT keeps the default limit of 1,024.
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = OnSignal(PosixSignal.SIGTERM, "SIGTERM", stop);
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);
@@ -61,7 +61,7 @@ internal static class ServeRun
 
         using var traces = TraceExport.Start(settings.Name, log);
 
-        // 'up' keeps our stdin open, and reads what we write to stdout: nothing else goes there.
+        // Under 'up', stdout carries only the node's requests to that parent process.
         var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
         var systemd = new SystemdNotifier(
             exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
@@ -128,7 +128,7 @@ internal static class ServeRun
             stop.TrySetResult(name);
         });
 
-    /// <summary>The running server; null when asked to stop before it ran.</summary>
+    /// <summary>Starts the server. Returns null if a stop is requested during startup.</summary>
     private static async Task<KvorumServer?> StartAsync(
         ServerOptions options, ConsoleLoggerFactory loggers, SystemdNotifier systemd, Task stop)
     {
@@ -168,7 +168,7 @@ internal static class ServeRun
             await server.Stopped.ConfigureAwait(false);
             reason = "no reason was given";
         }
-#pragma warning disable CA1031 // Whatever stopped the node is the message.
+#pragma warning disable CA1031 // Any exception that stopped the node becomes the message.
         catch (Exception e)
 #pragma warning restore CA1031
         {
@@ -188,7 +188,7 @@ internal static class ServeRun
         }
         catch (TimeoutException)
         {
-            // Safe: nothing acknowledged waits for a graceful end. A stuck close must not keep the process alive.
+            // Exiting is safe, because acknowledged writes are durable. A stuck close must not keep the process alive.
             log.StopTimedOut(StopMax.TotalSeconds);
             Environment.Exit(ExitCode.Failed);
         }

@@ -5,40 +5,45 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>How log lines look.</summary>
+/// <summary>The values of --log-format.</summary>
 internal enum LogFormat
 {
     Text = 0,
     Json = 1,
 }
 
-/// <summary>What the retention of history counts.</summary>
+/// <summary>Whether the history retention is a duration or a number of revisions.</summary>
 internal enum CompactionMode
 {
     Periodic = 0,
     Revision = 1,
 }
 
-/// <summary>Whether this start may begin a cluster.</summary>
+/// <summary>The values of --initial-cluster-state.</summary>
 internal enum ClusterState
 {
-    /// <summary>An empty directory begins a new cluster; a filled one continues.</summary>
+    /// <summary>A node with an empty data directory bootstraps a new cluster; one with data resumes.</summary>
     New = 0,
 
-    /// <summary>The cluster runs already: a node with an empty directory asks it who it is.</summary>
+    /// <summary>The cluster is already running, and a node with an empty directory gets its identity from it.</summary>
     Existing = 1,
 }
 
 /// <summary>
-/// The settings of 'serve': the server's options, and the settings that have no property there or that an option is
-/// derived from. Derived values are empty until <see cref="Complete"/>.
+/// The settings of 'serve': the server's options, plus the settings that do not map directly to one of them. Derived
+/// values are empty until <see cref="Complete"/>.
 /// </summary>
 internal sealed record ServeSettings
 {
-    /// <summary>Tests set it to 1 for <see cref="ServerOptions.HasStableLeadership"/>, which is no setting.</summary>
+    /// <summary>
+    /// The variable that tests set to 1 to enable <see cref="ServerOptions.HasStableLeadership"/>, which has no flag.
+    /// </summary>
     public const string StableLeadershipVariable = "KVORUM_TEST_STABLE_LEADERSHIP";
 
-    /// <summary><see cref="ToServerOptions"/> adds the data path, the engine, the TLS versions and the lab.</summary>
+    /// <summary>
+    /// The server's options, except for the data path, engine, TLS versions and lab, which
+    /// <see cref="ToServerOptions"/> adds.
+    /// </summary>
     public ServerOptions Server { get; init; } = ServerOptions.Defaults with
     {
         Name = "default",
@@ -54,28 +59,30 @@ internal sealed record ServeSettings
 
     public IReadOnlyList<Uri>? InitialAdvertisePeerUrls { get; init; }
 
-    /// <summary>Null: as the directory has it, or in memory.</summary>
+    /// <summary>
+    /// The requested engine; null for the data directory's engine, or the memory engine in a new directory.
+    /// </summary>
     public EngineKind? Engine { get; init; }
 
-    /// <summary>What an engine on disk keeps in memory of what it read.</summary>
+    /// <summary>The size of RocksDB's block cache.</summary>
     public long EngineCacheBytes { get; init; } = new RocksOptions().BlockCacheBytes;
 
-    /// <summary>What it gathers in memory before it writes a file.</summary>
+    /// <summary>The size of RocksDB's write buffer.</summary>
     public long EngineBufferBytes { get; init; } = new RocksOptions().WriteBufferBytes;
 
     public CompactionMode AutoCompactionMode { get; init; } = CompactionMode.Periodic;
 
-    /// <summary>As given: what it means depends on the mode. Null: as much history as fits.</summary>
+    /// <summary>The unparsed retention, whose unit depends on the mode; null to keep as much history as fits.</summary>
     public string? AutoCompactionRetention { get; init; }
 
     public SslProtocols TlsMinVersion { get; init; } = SslProtocols.Tls12;
 
     public SslProtocols TlsMaxVersion { get; init; } = SslProtocols.Tls13;
 
-    /// <summary>People may break this node on purpose.</summary>
+    /// <summary>Whether the lab's fault injection is enabled.</summary>
     public bool HasLab { get; init; }
 
-    /// <summary>From other machines, too.</summary>
+    /// <summary>Whether the lab accepts requests from other machines.</summary>
     public bool IsLabRemote { get; init; }
 
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
@@ -85,8 +92,8 @@ internal sealed record ServeSettings
     public IReadOnlyList<string> LogOutputs { get; init; } = [Serve.LogOutputs.StandardError];
 
     /// <summary>
-    /// etcd serves plaintext on any address, and has other defaults for its log, history, peer URL and data
-    /// directory. That directory is used if it exists, so that etcd's data is noticed.
+    /// Applies etcd's defaults: plaintext on any address, and its log format, history and peer URL. etcd's default data
+    /// directory is used if it exists, so that etcd's data is detected.
     /// </summary>
     public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
@@ -104,7 +111,7 @@ internal sealed record ServeSettings
             ?? (Server.InitialCluster.FirstOrDefault(one => one.Name == Name) is { } self ? [self.PeerUrl] : null),
     };
 
-    /// <summary>Fills in what follows from other settings, and says what does not fit together.</summary>
+    /// <summary>Fills in the derived values, and adds an error for each conflict between settings.</summary>
     public ServeSettings Complete(ICollection<string> errors)
     {
         var advertisedPeers = InitialAdvertisePeerUrls ?? Server.ListenPeerUrls;
@@ -172,9 +179,9 @@ internal sealed record ServeSettings
         };
     }
 
-    /// <summary>The same for the server; call on completed settings only.</summary>
+    /// <summary>Builds the final server options. Call it only on the result of <see cref="Complete"/>.</summary>
     /// <param name="askOwner">
-    /// Takes a line for whoever started this process and can kill, pause and restart others; null for nobody.
+    /// Sends a request to the parent process, which can kill, pause and restart nodes; null if there is no such parent.
     /// </param>
     public ServerOptions ToServerOptions(Action<string>? askOwner = null)
     {
@@ -196,7 +203,7 @@ internal sealed record ServeSettings
         };
     }
 
-    /// <summary>A URL as people write it: without the slash at the end.</summary>
+    /// <summary>Formats a URL without the trailing slash.</summary>
     public static string UrlText(Uri url) =>
         SocketUrl.IsUnix(url) ? url.OriginalString : url.GetLeftPart(UriPartial.Authority);
 
@@ -221,8 +228,8 @@ internal sealed record ServeSettings
     }
 
     /// <summary>
-    /// etcd ignores the initial cluster of a node that has data, so runbooks keep the old entry when they rename the
-    /// node or change its peer URL. A listen URL alone never moves a node to another host or port.
+    /// Updates an existing node's stale entry in --initial-cluster. etcd ignores that flag once a node has data, so
+    /// runbooks keep the old entry after a rename or a new peer URL. A listen URL alone never changes the host or port.
     /// </summary>
     private IReadOnlyList<ClusterMember> UpdateOwnEntry(IReadOnlyList<ClusterMember> cluster, IReadOnlyList<Uri> own)
     {
