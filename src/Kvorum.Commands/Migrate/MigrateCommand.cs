@@ -53,7 +53,8 @@ internal static class MigrateCommand
 
     private static Command WithRun(Command command, Func<MigrationRun, ParseResult, CancellationToken, Task> action)
     {
-        var (from, to) = (new SourceOptions(), new ClientOptions());
+        var from = new SourceOptions();
+        var to = new ClientOptions();
         from.AddTo(command);
         to.AddTo(command);
         command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>

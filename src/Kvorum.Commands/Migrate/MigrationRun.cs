@@ -134,7 +134,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         var rows = new RowSender(target, status.Revision, cancel);
         foreach (var (at, row) in snapshot.Rows().Where(row => row.At.Main > status.Revision))
         {
-            var (key, value) = (row.Key.Memory, row.Value.Memory);
+            var key = row.Key.Memory;
+            var value = row.Value.Memory;
             await rows.AddAsync(new(key, value, row.CreateRevision, at.Main, row.Version, row.Lease))
                 .ConfigureAwait(false);
         }
@@ -243,7 +244,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     /// </summary>
     private async Task<long> CompareKeysAsync(long revision, CancellationToken cancel)
     {
-        var (done, total) = (0L, await source.CountAsync(revision, cancel).ConfigureAwait(false));
+        var done = 0L;
+        var total = await source.CountAsync(revision, cancel).ConfigureAwait(false);
         var list = new ListOptions { AtRevision = revision, Limit = PageKeys, SkipsCount = true };
         for (var rest = KeyRange.All; ;)
         {
@@ -257,7 +259,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
                 await FailAsync($"The key {ByteText.Short(key)} differs.", revision, cancel).ConfigureAwait(false);
             }
 
-            progress.Show("comparing", done += copy.Items.Count, total);
+            done += copy.Items.Count;
+            progress.Show("comparing", done, total);
             if (!copy.HasMore)
             {
                 return done;
@@ -277,7 +280,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         await FollowChangesAsync(revision, cancel).ConfigureAwait(false);
         var keys = await target.Client.CountAsync(KeyRange.All, new() { AtRevision = revision }, cancel)
             .ConfigureAwait(false);
-        if (await counting.ConfigureAwait(false) is var expected && keys != expected)
+        var expected = await counting.ConfigureAwait(false);
+        if (keys != expected)
         {
             await FailAsync($"The source has {expected} keys and the target {keys}.", revision, cancel)
                 .ConfigureAwait(false);
@@ -330,7 +334,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         progress.Say($"The target is open. It took over at revision {revision}.");
         try
         {
-            if (await SourceRevisionAsync(cancel).ConfigureAwait(false) is var newest && newest > revision)
+            var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
+            if (newest > revision)
             {
                 throw new CommandFailedException(
                     ExitCode.Failed,
@@ -344,11 +349,14 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    private async Task<long> SourceRevisionAsync(CancellationToken cancel) =>
-        await source.ReadPositionAsync(cancel).ConfigureAwait(false) is var (id, revision) && id == _sourceId
+    private async Task<long> SourceRevisionAsync(CancellationToken cancel)
+    {
+        var (id, revision) = await source.ReadPositionAsync(cancel).ConfigureAwait(false);
+        return id == _sourceId
             ? revision
             : throw new CommandFailedException(
                 ExitCode.Failed, $"--from: expected cluster {_sourceId:x16}, which the target copies, found {id:x16}.");
+    }
 
     private Task<TargetStatus> SetAsync(MigrationPhase phase, long revision, CancellationToken cancel) =>
         target.ApplyAsync(new SetMigration(new(_sourceId, phase, revision)), cancel);

@@ -29,7 +29,8 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
     /// </summary>
     public async Task<long> ReadCompactedRevisionAsync(long known, CancellationToken cancel)
     {
-        var (key, revision) = (KeyRange.Of(KeyRange.All.From), Math.Max(known, 1));
+        var key = KeyRange.Of(KeyRange.All.From);
+        var revision = Math.Max(known, 1);
         try
         {
             await _client.CountAsync(key, new ReadOptions { AtRevision = revision }, cancel).ConfigureAwait(false);

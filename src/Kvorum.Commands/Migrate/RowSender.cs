@@ -49,7 +49,8 @@ internal sealed class RowSender(MigrationTarget target, long after, Cancellation
         if (_rows.WrittenCount > 0)
         {
             Sending = target.ApplyAsync(new ImportRows(_sentRevision, _rows.WrittenMemory), cancel);
-            (_rows, _sentRevision) = (new(), Revision);
+            _rows = new();
+            _sentRevision = Revision;
         }
     }
 

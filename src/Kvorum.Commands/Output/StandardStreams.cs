@@ -69,15 +69,19 @@ internal static partial class StandardStreams
             return;
         }
 
-        var (file, wouldBlock) = (isError ? Error : Output, OperatingSystem.IsLinux() ? 11 : 35);
+        var file = isError ? Error : Output;
+        var wouldBlock = OperatingSystem.IsLinux() ? 11 : 35;
         while (!bytes.IsEmpty)
         {
             var written = Write(file, bytes, (nuint)bytes.Length);
             if (written >= 0)
             {
                 bytes = bytes[(int)written..];
+                continue;
             }
-            else if (Marshal.GetLastPInvokeError() is var error && (error == Interrupted || error == wouldBlock))
+
+            var error = Marshal.GetLastPInvokeError();
+            if (error == Interrupted || error == wouldBlock)
             {
                 Poll(file, Writable, Timeout.Infinite);
             }

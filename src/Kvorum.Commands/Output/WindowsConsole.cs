@@ -33,7 +33,8 @@ internal static partial class WindowsConsole
         }
 
         // Restore the code page on exit, because the console outlives this process. It is 0 if there is no console.
-        if (GetConsoleOutputCP() is not 0 and var former && former != Utf8.CodePage)
+        var former = GetConsoleOutputCP();
+        if (former != 0 && former != Utf8.CodePage)
         {
             _ = SetConsoleOutputCP(Utf8.CodePage);
             AppDomain.CurrentDomain.ProcessExit += (_, _) => _ = SetConsoleOutputCP(former);

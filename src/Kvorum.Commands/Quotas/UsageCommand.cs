@@ -71,7 +71,8 @@ internal static class UsageCommand
                 .WithOptional("nodes", load?.Nodes.ToJson()).WithOptional("problems", load?.Problems.ToJson()));
         }
 
-        var (text, isTable) = (new UsageText(parsed.Format()), parsed.Format() == OutputFormat.Table);
+        var text = new UsageText(parsed.Format());
+        var isTable = parsed.Format() == OutputFormat.Table;
         if (store is not null)
         {
             PrintStore(text, store, isTable);

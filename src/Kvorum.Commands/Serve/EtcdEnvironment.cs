@@ -101,7 +101,13 @@ internal static class EtcdEnvironment
             return null;
         }
 
-        return DataPathCheck.HoldsNode(path) || !own.Remove("data-dir") ? path : null;
+        if (DataPathCheck.HoldsNode(path))
+        {
+            return path;
+        }
+
+        own.Remove("data-dir");
+        return null;
     }
 
     /// <summary>

@@ -14,10 +14,13 @@ internal static class RootPassword
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
     /// <exception cref="FormatException">The password is too long.</exception>
-    public static string Read(string path) =>
-        PasswordFile.Read("--root-password-file", path) is var text && Encoding.UTF8.GetByteCount(text) <= BytesMax
+    public static string Read(string path)
+    {
+        var text = PasswordFile.Read("--root-password-file", path);
+        return Encoding.UTF8.GetByteCount(text) <= BytesMax
             ? text
             : throw new FormatException($"a file with a password of at most {BytesMax} bytes");
+    }
 
     /// <summary>Tries until authentication is on, or until it is cancelled.</summary>
     public static async Task EnableAsync(KvorumServer server, string password, ILogger log, CancellationToken cancel)
@@ -31,9 +34,14 @@ internal static class RootPassword
                 await EnableOnceAsync(client.Auth, password, log, cancel).ConfigureAwait(false);
                 return;
             }
-            catch (KvorumRefusedException e) when (++refusals == 2) // The first refusal may be a race with a peer.
+            catch (KvorumRefusedException e)
             {
-                log.AuthNotEnabled(e.Message);
+                // Log only the second refusal, because the first may be a race with another member.
+                refusals++;
+                if (refusals == 2)
+                {
+                    log.AuthNotEnabled(e.Message);
+                }
             }
             catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
             {
