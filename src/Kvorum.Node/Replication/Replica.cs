@@ -71,8 +71,16 @@ internal sealed class Replica
         ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaPeers peers,
         ReplicaDiagnostics diagnostics)
     {
-        (_options, _raft, _clock, _now, _incarnation) = (options, raft, clock, now, incarnation);
-        (_log, _state, _requests, _peers, _diagnostics) = (log, state, requests, peers, diagnostics);
+        _options = options;
+        _raft = raft;
+        _clock = clock;
+        _now = now;
+        _incarnation = incarnation;
+        _log = log;
+        _state = state;
+        _requests = requests;
+        _peers = peers;
+        _diagnostics = diagnostics;
         _published = raft.Membership;
         _replayEnd = raft.RecoveredLogBytes > options.Memory.LogCacheBytes ? raft.LastEntry.Index : default;
         _outbox = new Outbox(peers.Transport, peers.Fence.Withholds);
@@ -97,12 +105,43 @@ internal sealed class Replica
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
         var leader = _raft.Leader;
-        if (_options.DefersCommitNotices && _raft.AwaitsCommits != Volatile.Read(ref _diagnostics.Metrics.Watchers) > 0)
-        {
-            Step(new CommitInterest(!_raft.AwaitsCommits));
-        }
 
-        // Messages come before ticks, so that after a pause a waiting heartbeat prevents an election timeout.
+        UpdateCommitInterest();
+        ProcessInputs(); // Inputs come first, so that after a pause a queued heartbeat prevents an election timeout.
+        ProcessTicks(ticks);
+        CollectRequests();
+        SubmitProposals();
+        SubmitReads();
+        SubmitAdminRequests();
+        _requests.Admin.Check(_raft);
+        FollowMembers();
+
+        _requests.Inbox.HoldReads(_requests.Reads.Count);
+        _placement.EndTurn();
+        return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
+    }
+
+    /// <summary>Publishes the current status and updates the transport's peer list.</summary>
+    public void Publish()
+    {
+        _published = _raft.Membership;
+        FollowMembers();
+        _diagnostics.Board.Update(_raft, _state.Applier.StateHash);
+    }
+
+    /// <summary>Reports to Raft whether this node has watchers, which need the commit index without delay.</summary>
+    private void UpdateCommitInterest()
+    {
+        var hasWatchers = Volatile.Read(ref _diagnostics.Metrics.Watchers) > 0;
+        if (_options.DefersCommitNotices && _raft.AwaitsCommits != hasWatchers)
+        {
+            Step(new CommitInterest(hasWatchers));
+        }
+    }
+
+    /// <summary>Passes the peers' messages and the workers' results to Raft.</summary>
+    private void ProcessInputs()
+    {
         foreach (var input in _inputs)
         {
             if (input is Receive received)
@@ -122,35 +161,32 @@ internal sealed class Replica
                     : input);
             }
         }
+    }
 
+    /// <summary>Runs the timers once for each elapsed tick.</summary>
+    private void ProcessTicks(int ticks)
+    {
         for (var i = 0; i < ticks; i++)
         {
             OnTick();
         }
+    }
 
+    /// <summary>Takes over the requests that clients have queued since the last turn.</summary>
+    private void CollectRequests()
+    {
         _requests.Proposals.TakeSubmitted();
         _requests.Reads.Add(_newReads);
         _requests.Admin.Add(_requests.Inbox.DrainAdmins());
-        SubmitProposals();
-        SubmitReads();
+    }
+
+    /// <summary>Passes pending membership changes and leadership transfers to Raft.</summary>
+    private void SubmitAdminRequests()
+    {
         while (CanReachLeader() && _requests.Admin.Next(_raft, _now) is { } wish)
         {
             Step(wish);
         }
-
-        _requests.Admin.Check(_raft);
-        FollowMembers();
-        _requests.Inbox.HoldReads(_requests.Reads.Count);
-        _placement.EndTurn();
-        return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
-    }
-
-    /// <summary>Publishes the current status and updates the transport's peer list.</summary>
-    public void Publish()
-    {
-        _published = _raft.Membership;
-        FollowMembers();
-        _diagnostics.Board.Update(_raft, _state.Applier.StateHash);
     }
 
     /// <summary>
@@ -540,7 +576,8 @@ internal sealed class Replica
 
     private void OnEvent(RaftEvent raftEvent, Input input)
     {
-        var (logger, names) = (_diagnostics.Logger, _peers.Ledger.Names);
+        var logger = _diagnostics.Logger;
+        var names = _peers.Ledger.Names;
         switch (raftEvent)
         {
             case LeaderChanged changed:
