@@ -27,9 +27,9 @@ public sealed partial class KvorumNode
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var isLarge = Validate(command);
-        if (MissingFeature(command, isLarge) is var (version, feature))
+        if (MissingFeature(command, isLarge) is { } missing)
         {
-            return ProposeOnceSupportedAsync(command, timeline, version, feature, timeout, cancel);
+            return ProposeOnceSupportedAsync(command, timeline, missing.Version, missing.Name, timeout, cancel);
         }
 
         if (!SupportsAuth && command.Identity is not null)

@@ -61,7 +61,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         get
         {
             // The applier raises the version, up to a tick before the replica publishes it.
-            var (status, version) = (_board.Current, _recovery.Machine.ClusterVersion);
+            var status = _board.Current;
+            var version = _recovery.Machine.ClusterVersion;
             return version > status.ClusterVersion
                 ? status with { ClusterVersion = version, RequiredVersion = _fence.Own.Required }
                 : status;

@@ -36,7 +36,8 @@ public sealed partial class RaftNode
         }
 
         _hurriedTicks = 0;
-        if (++_hurriedAttempts < HurriedAttemptsMax)
+        _hurriedAttempts++;
+        if (_hurriedAttempts < HurriedAttemptsMax)
         {
             _hurriedTicks = ticks + _chance.Between(1, _options.HurriedElectionTicksMax);
         }

@@ -47,7 +47,9 @@ public sealed partial class RaftNode
             return; // Wait for the vote to be durable, or a slow disk would cause endless campaigns.
         }
 
-        if (_hurriedTicks > 0 && --_hurriedTicks == 0 && CanCampaign)
+        var isFastElectionDue = _hurriedTicks == 1;
+        _hurriedTicks = Math.Max(0, _hurriedTicks - 1);
+        if (isFastElectionDue && CanCampaign)
         {
             PreCampaign("connection lost");
         }

@@ -14,7 +14,8 @@ public sealed partial class RaftNode
             return; // The peer will retry.
         }
 
-        if (ResultOf(request.Before) is var result && result is not MendResult.Found)
+        var result = ResultOf(request.Before);
+        if (result is not MendResult.Found)
         {
             Answer(request.From, result, request.Before, EntryId.Start, default);
             return;

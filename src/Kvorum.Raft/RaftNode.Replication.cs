@@ -57,7 +57,8 @@ public sealed partial class RaftNode
 
     private void TickPeers(LeaderState lead)
     {
-        var isBeat = ++lead.TicksSinceHeartbeat >= _options.HeartbeatTicks;
+        lead.TicksSinceHeartbeat++;
+        var isBeat = lead.TicksSinceHeartbeat >= _options.HeartbeatTicks;
         if (isBeat)
         {
             lead.TicksSinceHeartbeat = 0;

@@ -251,9 +251,13 @@ public sealed partial class RaftNode
 
     private void OnChunkWritten(ChunkWritten written)
     {
-        if (_installing == written.Snapshot && --_chunksAtHost == 0)
+        if (_installing == written.Snapshot)
         {
-            _installing = null; // The file is not complete, or its checksum did not agree.
+            _chunksAtHost--;
+            if (_chunksAtHost == 0)
+            {
+                _installing = null; // The file is incomplete, or its checksum did not match.
+            }
         }
 
         if (_incoming is { } current && current.Leader == written.From && current.Snapshot == written.Snapshot

@@ -99,7 +99,8 @@ public sealed class Failover
         }
 
         _isPaused = false;
-        var place = _asked++ % _endpoints;
+        var place = _asked % _endpoints;
+        _asked++;
 
         // Each round leaves time for another: its last endpoint may hang while a new leader has been elected.
         var waiting = _endpoints - place + (_endpoints > 1 ? 1 : 0);

@@ -22,7 +22,16 @@ internal static class IdentityFile
 
     private const int HeaderBytes = 56;
     private const int PeerBytes = 24;
+    private const int VersionAt = 8;
+    private const int LengthAt = 12;
     private const int ChecksumAt = 16;
+    private const int FlagsAt = 20;
+    private const int ClusterAt = 24;
+    private const int NodeAt = 32;
+    private const int IncarnationAt = 40;
+    private const int PeerCountAt = 48;
+    private const int PeerIncarnationAt = 8;
+    private const int PeerFlagsAt = 16;
     private const uint MayVoteFlag = 1;
     private const uint HasLogFlag = 2;
     private const uint IsDamagedFlag = 4;
@@ -36,21 +45,22 @@ internal static class IdentityFile
         ArgumentOutOfRangeException.ThrowIfGreaterThan(identity.Peers.Count, PeersMax);
         var bytes = new byte[HeaderBytes + identity.Peers.Count * PeerBytes];
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), version);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(12), (uint)bytes.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(VersionAt), version);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(LengthAt), (uint)bytes.Length);
         var flags = (identity.MayVote ? MayVoteFlag : 0) | (marks.HasLog ? HasLogFlag : 0)
             | (marks.IsDamaged ? IsDamagedFlag : 0) | (marks.IsMended ? IsMendedFlag : 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), flags);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(24), identity.ClusterId);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), identity.Node.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(40), identity.Incarnation);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(48), (uint)identity.Peers.Count);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(FlagsAt), flags);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(ClusterAt), identity.ClusterId);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(NodeAt), identity.Node.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(IncarnationAt), identity.Incarnation);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(PeerCountAt), (uint)identity.Peers.Count);
         for (var i = 0; i < identity.Peers.Count; i++)
         {
             var peer = bytes.AsSpan(HeaderBytes + i * PeerBytes);
             BinaryPrimitives.WriteUInt64LittleEndian(peer, identity.Peers[i].Node.Value);
-            BinaryPrimitives.WriteUInt64LittleEndian(peer[8..], identity.Peers[i].Incarnation);
-            BinaryPrimitives.WriteUInt32LittleEndian(peer[16..], identity.Peers[i].IsReplaced ? IsReplacedFlag : 0);
+            BinaryPrimitives.WriteUInt64LittleEndian(peer[PeerIncarnationAt..], identity.Peers[i].Incarnation);
+            BinaryPrimitives.WriteUInt32LittleEndian(
+                peer[PeerFlagsAt..], identity.Peers[i].IsReplaced ? IsReplacedFlag : 0);
         }
 
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChecksumAt), Crc32C.Of(bytes));
@@ -68,7 +78,7 @@ internal static class IdentityFile
         var bytes = input.ToArray();
         bytes.AsSpan(ChecksumAt, 4).Clear();
         return Crc32C.Of(bytes) == BinaryPrimitives.ReadUInt32LittleEndian(input[ChecksumAt..])
-            ? BinaryPrimitives.ReadInt32LittleEndian(input[8..])
+            ? BinaryPrimitives.ReadInt32LittleEndian(input[VersionAt..])
             : 0;
     }
 
@@ -82,20 +92,20 @@ internal static class IdentityFile
             return false;
         }
 
-        var count = BinaryPrimitives.ReadUInt32LittleEndian(input[48..]);
-        if (BinaryPrimitives.ReadUInt32LittleEndian(input[12..]) != input.Length
+        var count = BinaryPrimitives.ReadUInt32LittleEndian(input[PeerCountAt..]);
+        if (BinaryPrimitives.ReadUInt32LittleEndian(input[LengthAt..]) != input.Length
             || count > PeersMax || input.Length != HeaderBytes + (int)count * PeerBytes)
         {
             return false;
         }
 
-        var flags = BinaryPrimitives.ReadUInt32LittleEndian(input[20..]);
+        var flags = BinaryPrimitives.ReadUInt32LittleEndian(input[FlagsAt..]);
         marks = new LogMarks(
             (flags & HasLogFlag) != 0, (flags & IsDamagedFlag) != 0, (flags & IsMendedFlag) != 0);
         identity = new NodeIdentity(
-            BinaryPrimitives.ReadUInt64LittleEndian(input[24..]),
-            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[32..])),
-            BinaryPrimitives.ReadUInt64LittleEndian(input[40..]),
+            BinaryPrimitives.ReadUInt64LittleEndian(input[ClusterAt..]),
+            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[NodeAt..])),
+            BinaryPrimitives.ReadUInt64LittleEndian(input[IncarnationAt..]),
             (flags & MayVoteFlag) != 0,
             ReadPeers(input[HeaderBytes..]));
         return true;
@@ -109,8 +119,8 @@ internal static class IdentityFile
             var peer = input[(i * PeerBytes)..];
             peers[i] = new PeerIdentity(
                 new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(peer)),
-                BinaryPrimitives.ReadUInt64LittleEndian(peer[8..]),
-                (BinaryPrimitives.ReadUInt32LittleEndian(peer[16..]) & IsReplacedFlag) != 0);
+                BinaryPrimitives.ReadUInt64LittleEndian(peer[PeerIncarnationAt..]),
+                (BinaryPrimitives.ReadUInt32LittleEndian(peer[PeerFlagsAt..]) & IsReplacedFlag) != 0);
         }
 
         return peers;

@@ -118,7 +118,8 @@ internal sealed class Applier
     /// </summary>
     public void Mark(long bytes)
     {
-        var (now, index) = (_time.GetUtcNow().ToUnixTimeMilliseconds(), _machine.Applied.Value);
+        var now = _time.GetUtcNow().ToUnixTimeMilliseconds();
+        var index = _machine.Applied.Value;
         Marks.Add(new LogMark(index, LastTerm, _machine.Revision, _machine.StateHash, now, now, bytes));
     }
 
@@ -198,7 +199,8 @@ internal sealed class Applier
         lock (_lock)
         {
             _questionsFailed = reason;
-            (questions, _questions) = (_questions, []);
+            questions = _questions;
+            _questions = [];
         }
 
         foreach (var question in questions)
@@ -278,7 +280,8 @@ internal sealed class Applier
         var keys = _machine.KeysChanged.Put + _machine.KeysChanged.Deleted;
         var most = Math.Max(ChangesPerTurnMax, _machine.KeysChanged.Put - _maintainedPuts);
         var changes = Math.Max(entries, Math.Min(keys - _maintainedKeys, most));
-        (_maintainedKeys, _maintainedPuts) = (Math.Min(keys, _maintainedKeys + changes), _machine.KeysChanged.Put);
+        _maintainedKeys = Math.Min(keys, _maintainedKeys + changes);
+        _maintainedPuts = _machine.KeysChanged.Put;
         for (; _hasMaintenance && (changes > 0 || IsShortOfMemory); changes -= ChangesPerMaintenance)
         {
             _hasMaintenance = _machine.Engine.DoMaintenance();
@@ -325,7 +328,8 @@ internal sealed class Applier
     {
         AppliedFile.BeforeApplying(span[^1].Index);
         var start = _time.GetTimestamp();
-        var (resultBytes, entryBytes) = (0L, 0L);
+        var resultBytes = 0L;
+        var entryBytes = 0L;
         List<(int Place, CommandStatus Status)>? replaced = null;
         for (var i = 0; i < span.Length; i++)
         {

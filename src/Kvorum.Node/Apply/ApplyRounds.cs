@@ -14,7 +14,16 @@ internal sealed class ApplyRounds
     /// <returns>The age of the current round, in ticks; 0 if one has just ended.</returns>
     public long Tick(LogIndex commit, LogIndex applied)
     {
-        (_last, _ticks) = applied >= _last ? (commit, 0) : (_last, _ticks + 1);
+        if (applied >= _last)
+        {
+            _last = commit;
+            _ticks = 0;
+        }
+        else
+        {
+            _ticks++;
+        }
+
         return _ticks;
     }
 }

@@ -55,7 +55,9 @@ internal sealed class AuthProgress(KvMachine machine)
     /// <param name="isIncomplete">The directory is known to lack committed entries.</param>
     public void Inspect(RecoveredState log, bool isIncomplete)
     {
-        var (isProtected, awaited, changes) = (machine.Auth.IsEnabled, _awaited, new List<Command>());
+        var isProtected = machine.Auth.IsEnabled;
+        var awaited = _awaited;
+        var changes = new List<Command>();
         var first = (int)log.Applied.CountSince(log.LogStart.Index);
         foreach (var entry in log.Scan(first))
         {
@@ -77,7 +79,8 @@ internal sealed class AuthProgress(KvMachine machine)
         _logged = isProtected && !changes.Exists(change => change is ImportAuth) ? machine.PreviewAuth(changes) : null;
         lock (_lock)
         {
-            (_awaited, _target) = (awaited, isIncomplete ? Unreachable : null);
+            _awaited = awaited;
+            _target = isIncomplete ? Unreachable : null;
             Update(first == 0 ? log.LogStart : log.Entries[first - 1].Id);
             _isBlank = log.Entries.Count == 0 && log.LogStart.Index == LogIndex.Zero;
         }

@@ -37,7 +37,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     {
         lock (_lock)
         {
-            (_now, _startedAt, _recoveredIndex) = (now, now, recoveredIndex);
+            _now = now;
+            _startedAt = now;
+            _recoveredIndex = recoveredIndex;
         }
     }
 
@@ -77,8 +79,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
             _now = now;
             List<LeaseLeft>? left = null;
             while ((left?.Count ?? 0) < LeaseCheckpoint.LeasesMax
-                && _queue.Count > 0 && _queue.Min is var (at, id) && at <= now)
+                && _queue.Count > 0 && _queue.Min.At <= now)
             {
+                var (at, id) = _queue.Min;
                 _queue.Remove((at, id));
                 var lease = _leases[id];
                 var due = lease.NotedAt + Interval(lease.RenewedAt, lease.NotedAt);

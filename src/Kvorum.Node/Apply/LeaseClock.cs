@@ -122,7 +122,8 @@ internal sealed class LeaseClock(long ticksPerSecond, long electionTicks, Func<l
                     continue;
                 }
 
-                if (EndOf(lease) is var end && end > now)
+                var end = EndOf(lease);
+                if (end > now)
                 {
                     Schedule(next.Id, EndingAt(lease, end));
                     continue;

@@ -78,7 +78,8 @@ public sealed class LogMarks
                 return _marks.Count == 0 ? default : next == 0 ? (_marks[0], false) : (_marks[^1], true);
             }
 
-            var (before, mark) = (_marks[next - 1], _marks[next]);
+            var before = _marks[next - 1];
+            var mark = _marks[next];
             return (before, mark.IsPrecise || mark.FromMilliseconds > milliseconds || mark.Revision == before.Revision);
         }
     }
@@ -117,7 +118,8 @@ public sealed class LogMarks
             _sample = (_commit, now);
         }
 
-        (_seeksLeader, _heard) = (_seeksLeader && message is Heartbeat, (message.Term, now));
+        _seeksLeader = _seeksLeader && message is Heartbeat;
+        _heard = (message.Term, now);
     }
 
     /// <summary>
@@ -166,12 +168,21 @@ public sealed class LogMarks
         var kept = 0;
         for (var i = 1; i < _marks.Count; i++)
         {
-            var (first, second) = (_marks[kept], _marks[i]);
+            var first = _marks[kept];
+            var second = _marks[i];
             var span = Math.Abs(second.UntilMilliseconds - first.FromMilliseconds);
             var merges = second.FromMilliseconds == 0
                 ? first.FromMilliseconds == 0 || divisor == 0
                 : span * divisor <= Math.Abs(now - second.UntilMilliseconds);
-            _marks[merges ? kept : ++kept] = merges ? Merge(first, second) : second;
+            if (merges)
+            {
+                _marks[kept] = Merge(first, second);
+            }
+            else
+            {
+                kept++;
+                _marks[kept] = second;
+            }
         }
 
         _marks.RemoveRange(kept + 1, _marks.Count - kept - 1);

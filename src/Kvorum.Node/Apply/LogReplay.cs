@@ -9,6 +9,9 @@ public sealed class LogReplay(IEngine engine)
 {
     private const int EntriesPerBatch = 256;
 
+    /// <summary>In a batch, a large entry counts as one more entry per this many bytes.</summary>
+    private const int BytesPerExtraEntry = 4096;
+
     private readonly KvMachine _machine = new(engine, new KvOptions()) { ResultBytesMax = KvMachine.ResultBytesMin };
     private ulong _term;
     private int _unpublished;
@@ -32,7 +35,8 @@ public sealed class LogReplay(IEngine engine)
         try
         {
             engine.Discard();
-            _machine.Restore(source, new Term(_term = term));
+            _term = term;
+            _machine.Restore(source, new Term(term));
         }
         catch (EngineCorruptException e)
         {
@@ -65,7 +69,7 @@ public sealed class LogReplay(IEngine engine)
         }
 
         _term = entry.Term.Value;
-        _unpublished += 1 + (encoded.Length >> 12);
+        _unpublished += 1 + (encoded.Length / BytesPerExtraEntry);
         if (_unpublished >= EntriesPerBatch)
         {
             Publish();

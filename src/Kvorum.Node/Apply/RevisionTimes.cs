@@ -23,7 +23,8 @@ internal sealed class RevisionTimes(long sampleTicks)
         _samples.RemoveRange(0, Math.Max(0, _samples.FindIndex(sample => sample.Revision >= oldest) - 1));
         if (_samples.Count == SamplesMax)
         {
-            var (gap, recent) = (((now - _samples[0].Tick) / (SamplesMax / 2)) + 1, _samples[^RecentSamples].Tick);
+            var gap = ((now - _samples[0].Tick) / (SamplesMax / 2)) + 1;
+            var recent = _samples[^RecentSamples].Tick;
             _samples = [.. _samples.DistinctBy(sample => sample.Tick < recent ? sample.Tick / gap : -sample.Tick)];
         }
     }

@@ -18,6 +18,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
 {
     public const string Name = "applied";
 
+    private const int AppliedAt = 8;
+    private const int LastAt = 24;
     private const int ChecksumAt = 40;
     private const int Length = ChecksumAt + sizeof(uint);
 
@@ -67,8 +69,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
         _saved = (applied, last);
         Span<byte> bytes = stackalloc byte[Length];
         Magic.CopyTo(bytes);
-        WriteId(bytes[8..], applied);
-        WriteId(bytes[24..], last);
+        WriteId(bytes[AppliedAt..], applied);
+        WriteId(bytes[LastAt..], last);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes[ChecksumAt..], ChecksumOf(bytes));
         try
         {
@@ -123,7 +125,7 @@ internal sealed class AppliedFile(IDisk disk, string directory)
             using var file = disk.Open(_path, create: false);
             return file.Read(bytes, 0) == Length && bytes.StartsWith(Magic)
                 && BinaryPrimitives.ReadUInt32LittleEndian(bytes[ChecksumAt..]) == ChecksumOf(bytes)
-                    ? (ReadId(bytes[8..]), ReadId(bytes[24..]))
+                    ? (ReadId(bytes[AppliedAt..]), ReadId(bytes[LastAt..]))
                     : null;
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))

@@ -14,6 +14,9 @@ internal sealed class DamagedDirectory
 {
     private const int EntriesPerBatch = 256;
 
+    /// <summary>In a batch, a large entry counts as one more entry per this many bytes.</summary>
+    private const int BytesPerExtraEntry = 4096;
+
     private readonly ReadOnlyDisk _disk = new();
     private readonly List<string> _problems = [];
     private readonly StoredSnapshot[] _snapshots;
@@ -183,7 +186,8 @@ internal sealed class DamagedDirectory
                 members = newer;
             }
 
-            if ((unpublished += 1 + (entry.Payload.Length >> 12)) >= EntriesPerBatch)
+            unpublished += 1 + (entry.Payload.Length / BytesPerExtraEntry);
+            if (unpublished >= EntriesPerBatch)
             {
                 unpublished = 0;
                 machine.Publish();

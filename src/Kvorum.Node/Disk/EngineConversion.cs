@@ -22,7 +22,8 @@ public sealed class EngineConversion : IDisposable
     private EngineConversion(string dataPath, string ownerNote)
     {
         var identity = DataDirectory.ReadIdentity(_disk, dataPath);
-        (ClusterId, Node) = (identity.ClusterId, identity.Node.Value);
+        ClusterId = identity.ClusterId;
+        Node = identity.Node.Value;
         _directory = DataDirectory.Open(_disk, dataPath, ClusterId, identity.Node, identity.Incarnation, ownerNote);
     }
 
@@ -110,7 +111,8 @@ public sealed class EngineConversion : IDisposable
     private static ConversionResult Compare(KvMachine old, KvMachine made)
     {
         var hashesDeltas = old.Engine is IDeltaEngine && made.Engine is IDeltaEngine;
-        var (expected, found) = (ResultOf(old, hashesDeltas), ResultOf(made, hashesDeltas));
+        var expected = ResultOf(old, hashesDeltas);
+        var found = ResultOf(made, hashesDeltas);
         return expected == found
             ? found
             : throw new EngineCorruptException(

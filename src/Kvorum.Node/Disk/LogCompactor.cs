@@ -79,7 +79,8 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
             _isTaking = false;
             _failedAt = null;
             _retry = RetryMin;
-            (_logBytes, Entries) = (0, 0);
+            _logBytes = 0;
+            Entries = 0;
             _lastSnapshotBytes = (long)snapshot.Length;
             _next?.TrySetResult();
             _next = null;

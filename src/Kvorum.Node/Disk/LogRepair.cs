@@ -61,13 +61,11 @@ internal sealed class LogRepair(
         }
 
         var (start, intact) = Intact(salvaged);
-        // Salvaged entries are held in memory, so limit them. The leader resends the rest.
-        var room = options.Memory.RepairBytes;
         _kept = salvaged with
         {
             IsStartKnown = true,
             LogStart = start,
-            Entries = [.. intact.TakeWhile(entry => (room -= KeptOverheadBytes + entry.Payload.Length) >= 0)],
+            Entries = [.. WithinMemoryLimit(intact)],
         };
         _lost = RangeOf(start.Index.Plus((ulong)intact.Count()).Next, salvaged.LastSeen);
         if (FindBroken() is { } broken)
@@ -114,7 +112,8 @@ internal sealed class LogRepair(
     {
         directory.AdoptMendedLog();
         var wal = Wal.Open(disk, directory.WalPath, WalOptions);
-        (_kept, Broken) = (SalvagedLog.Nothing, null);
+        _kept = SalvagedLog.Nothing;
+        Broken = null;
         log = wal.TakeRecovered(NodeRecovery.Group);
         var last = log.LogStart.Index.Plus((ulong)log.Entries.Count);
         Log.LogMended(logger, last.Value, log.HardState.Term.Value, directory.DamagedWalPath);
@@ -208,6 +207,22 @@ internal sealed class LogRepair(
         return salvaged.IsStartKnown && salvaged.LogStart.Index <= covered.Index
             ? (salvaged.LogStart, salvaged.Entries)
             : (covered, salvaged.Entries.SkipWhile(entry => entry.Id != covered).Skip(1));
+    }
+
+    /// <summary>Limits the salvaged entries, which are held in memory. The leader resends the rest.</summary>
+    private IEnumerable<LogEntry> WithinMemoryLimit(IEnumerable<LogEntry> entries)
+    {
+        var bytesLeft = options.Memory.RepairBytes;
+        foreach (var entry in entries)
+        {
+            bytesLeft -= KeptOverheadBytes + entry.Payload.Length;
+            if (bytesLeft < 0)
+            {
+                yield break;
+            }
+
+            yield return entry;
+        }
     }
 
     private static string RangeOf(LogIndex from, LogIndex lastSeen)

@@ -74,5 +74,9 @@ internal sealed class LogRoom(long reserveBytes)
     public void OnFull() => _isFull = true;
 
     /// <summary>Records that a new segment was allocated, so the disk is no longer full.</summary>
-    public void OnRoom() => (_isFull, _hasRefused) = (false, false);
+    public void OnRoom()
+    {
+        _isFull = false;
+        _hasRefused = false;
+    }
 }

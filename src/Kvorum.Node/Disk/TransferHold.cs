@@ -28,13 +28,17 @@ internal sealed class TransferHold(TimeProvider time)
     /// <summary>Retains a new snapshot that a peer is expected to request soon.</summary>
     public void Expect(SnapshotDescriptor snapshot)
     {
-        (Snapshot, IsUnread, _usedAt) = (snapshot, true, time.GetTimestamp());
+        Snapshot = snapshot;
+        IsUnread = true;
+        _usedAt = time.GetTimestamp();
         KeepFor(SecondsMin);
     }
 
     public void OnRead(SnapshotDescriptor snapshot)
     {
-        (Snapshot, IsUnread, _usedAt) = (snapshot, false, time.GetTimestamp());
+        Snapshot = snapshot;
+        IsUnread = false;
+        _usedAt = time.GetTimestamp();
         KeepFor(Math.Clamp(snapshot.Length / BytesPerSecondKept, SecondsMin, SecondsMax));
     }
 
@@ -52,7 +56,8 @@ internal sealed class TransferHold(TimeProvider time)
 
     public void Release()
     {
-        (Snapshot, IsUnread) = (null, false);
+        Snapshot = null;
+        IsUnread = false;
         Volatile.Write(ref _endsAt, long.MaxValue);
     }
 

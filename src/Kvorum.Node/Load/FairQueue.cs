@@ -27,7 +27,8 @@ internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
     {
         if (LineOf(user) is not { } line)
         {
-            _lines.Add(line = new Line(user, []));
+            line = new Line(user, []);
+            _lines.Add(line);
         }
 
         line.Waiters.AddLast(waiter);

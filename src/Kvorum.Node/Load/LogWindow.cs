@@ -191,7 +191,8 @@ internal sealed class LogWindow
     private void Release(Place place)
     {
         _bytes -= place.Bytes;
-        if ((_held[place.User] -= place.Bytes) == 0)
+        _held[place.User] -= place.Bytes;
+        if (_held[place.User] == 0)
         {
             _held.Remove(place.User);
         }

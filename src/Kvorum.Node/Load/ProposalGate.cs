@@ -23,6 +23,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     /// </summary>
     private const int RoomDivisor = 4;
 
+    /// <summary>The account of commands that rewrite stored values. No user name contains a line break.</summary>
+    private const string SharedAccount = "\n";
+
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
 
@@ -70,7 +73,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     /// rewrites, so all such commands share one account.
     /// </summary>
     public static string AccountOf(Command command, in CommandCost cost) =>
-        cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax ? "\n" : LogWindow.UserOf(command);
+        cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax
+            ? SharedAccount
+            : LogWindow.UserOf(command);
 
     /// <summary>Estimates the work of applying a command, for <see cref="LogWindow"/>.</summary>
     public long WorkOf(Command command)
@@ -135,9 +140,13 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     {
         lock (_lock)
         {
-            if (cost.GrowthBytes > 0 && (_growthBytes[account] -= cost.GrowthBytes) == 0)
+            if (cost.GrowthBytes > 0)
             {
-                _growthBytes.Remove(account);
+                _growthBytes[account] -= cost.GrowthBytes;
+                if (_growthBytes[account] == 0)
+                {
+                    _growthBytes.Remove(account);
+                }
             }
 
             _responseBytes -= cost.ResponseBytes;
@@ -150,7 +159,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     {
         lock (_lock)
         {
-            (var bytes, _wantedBytes) = (_wantedBytes, long.MaxValue);
+            var bytes = _wantedBytes;
+            _wantedBytes = long.MaxValue;
             return bytes;
         }
     }

@@ -39,7 +39,8 @@ internal sealed class SharedMemory(NodeOptions options, KvMachine machine)
     /// <summary>Returns the memory available to clients now, and after history is trimmed.</summary>
     public (long Free, long Spare) ForClients(RaftNode raft)
     {
-        var (engine, bytes) = (machine.Engine, BytesOf(raft));
+        var engine = machine.Engine;
+        var bytes = BytesOf(raft);
         if (engine.KeepsRecords || raft.IsReceivingSnapshot)
         {
             var left = bytes - (engine.KeepsRecords ? 0 : Math.Max(engine.BytesUsed, _shares.DefaultStateBytes));

@@ -31,10 +31,12 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
                     return;
                 }
 
-                _pages[node] = page = new Page();
+                page = new Page();
+                _pages[node] = page;
             }
 
-            (page.Notice, page.ReceivedAt) = (notice, now);
+            page.Notice = notice;
+            page.ReceivedAt = now;
             if (notice.Echo > 0 && notice.Echo <= now)
             {
                 page.RoundTrips.Add(now - notice.Echo - notice.Held);
@@ -50,7 +52,8 @@ internal sealed class FitnessBook(TimeProvider time, NodeOptions options)
         {
             if (_pages.TryGetValue(node, out var page))
             {
-                (page.ReceivedAt, page.MeasuredAt) = (null, null);
+                page.ReceivedAt = null;
+                page.MeasuredAt = null;
             }
         }
     }

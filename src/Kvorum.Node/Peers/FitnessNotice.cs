@@ -17,44 +17,56 @@ internal readonly record struct FitnessNotice(long SentAt, long Echo, long Held,
     private const byte Marker = 0xFD;
     private const int HeadBytes = 32;
     private const int TripBytes = 12;
+    private const int PriorityAt = 1;
+    private const int FlagsAt = 2;
+    private const int TripCountAt = 3;
+    private const int TimestampAt = 4;
+    private const int EchoAt = 12;
+    private const int HeldAt = 20;
+    private const int SyncAt = 24;
+    private const int StallAt = 28;
 
     public static FitnessNotice? Decode(ReadOnlySpan<byte> frame)
     {
         if (frame is not [Marker, <= NodeOptions.LeaderPriorityMax, < 8, <= Raft.Membership.NodesMax, ..]
-            || frame.Length != HeadBytes + (frame[3] * TripBytes))
+            || frame.Length != HeadBytes + (frame[TripCountAt] * TripBytes))
         {
             return null;
         }
 
-        var trips = new (ulong, long)[frame[3]];
+        var trips = new (ulong, long)[frame[TripCountAt]];
         for (var i = 0; i < trips.Length; i++)
         {
             var trip = frame[(HeadBytes + (i * TripBytes))..];
             trips[i] = (BinaryPrimitives.ReadUInt64LittleEndian(trip), Duration(trip[8..]));
         }
 
-        var fitness = new Fitness(frame[1], Duration(frame[24..]), Duration(frame[28..]), trips)
+        var fitness = new Fitness(frame[PriorityAt], Duration(frame[SyncAt..]), Duration(frame[StallAt..]), trips)
         {
-            IsDiskFull = (frame[2] & 1) != 0,
-            IsDiskSlow = (frame[2] & 2) != 0,
-            IsBehind = (frame[2] & 4) != 0,
+            IsDiskFull = (frame[FlagsAt] & 1) != 0,
+            IsDiskSlow = (frame[FlagsAt] & 2) != 0,
+            IsBehind = (frame[FlagsAt] & 4) != 0,
         };
         return new FitnessNotice(
-            BinaryPrimitives.ReadInt64LittleEndian(frame[4..]), BinaryPrimitives.ReadInt64LittleEndian(frame[12..]),
-            Duration(frame[20..]), fitness);
+            BinaryPrimitives.ReadInt64LittleEndian(frame[TimestampAt..]),
+            BinaryPrimitives.ReadInt64LittleEndian(frame[EchoAt..]),
+            Duration(frame[HeldAt..]), fitness);
     }
 
     public byte[] Encode()
     {
         var trips = Fitness.RoundTrips;
         var frame = new byte[HeadBytes + (trips.Count * TripBytes)];
-        (frame[0], frame[1], frame[3]) = (Marker, (byte)Fitness.Priority, (byte)trips.Count);
-        frame[2] = (byte)((Fitness.IsDiskFull ? 1 : 0) | (Fitness.IsDiskSlow ? 2 : 0) | (Fitness.IsBehind ? 4 : 0));
-        BinaryPrimitives.WriteInt64LittleEndian(frame.AsSpan(4), SentAt);
-        BinaryPrimitives.WriteInt64LittleEndian(frame.AsSpan(12), Echo);
-        Write(frame.AsSpan(20), Held);
-        Write(frame.AsSpan(24), Fitness.Sync);
-        Write(frame.AsSpan(28), Fitness.Stall);
+        frame[0] = Marker;
+        frame[PriorityAt] = (byte)Fitness.Priority;
+        frame[TripCountAt] = (byte)trips.Count;
+        frame[FlagsAt] =
+            (byte)((Fitness.IsDiskFull ? 1 : 0) | (Fitness.IsDiskSlow ? 2 : 0) | (Fitness.IsBehind ? 4 : 0));
+        BinaryPrimitives.WriteInt64LittleEndian(frame.AsSpan(TimestampAt), SentAt);
+        BinaryPrimitives.WriteInt64LittleEndian(frame.AsSpan(EchoAt), Echo);
+        Write(frame.AsSpan(HeldAt), Held);
+        Write(frame.AsSpan(SyncAt), Fitness.Sync);
+        Write(frame.AsSpan(StallAt), Fitness.Stall);
         for (var i = 0; i < trips.Count; i++)
         {
             var trip = frame.AsSpan(HeadBytes + (i * TripBytes));

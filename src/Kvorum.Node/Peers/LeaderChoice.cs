@@ -48,8 +48,11 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     /// <summary>This node has become leader.</summary>
     public void Begin(long now, bool isByTransfer)
     {
-        (_transferredAt, _decidedAt) = (isByTransfer ? now : null, now);
-        (_slowDiskFor, _outdoneFor, _heldUntil) = (0, 0, 0);
+        _transferredAt = isByTransfer ? now : null;
+        _decidedAt = now;
+        _slowDiskFor = 0;
+        _outdoneFor = 0;
+        _heldUntil = 0;
     }
 
     /// <summary>
@@ -148,7 +151,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             .Where(rival => IsClearlyFaster(rival.Cost, cost)).OrderBy(rival => rival.Cost).FirstOrDefault();
         if (best.Cost is not { } bestCost)
         {
-            (_outdoneFor, _heldUntil) = (0, now - _outdoneAt < Recovery * timeout ? _heldUntil : 0);
+            _outdoneFor = 0;
+            _heldUntil = now - _outdoneAt < Recovery * timeout ? _heldUntil : 0;
             return null;
         }
 

@@ -78,7 +78,8 @@ internal sealed class PromiseBook
     /// </param>
     private void NoteAcknowledged(AppendReply reply, bool isOfTerm)
     {
-        var (term, match) = (reply.Term.Value, reply.Match.Value);
+        var term = reply.Term.Value;
+        var match = reply.Match.Value;
         lock (_lock)
         {
             if (!_pages.TryGetValue(reply.From, out var page))

@@ -26,7 +26,8 @@ internal sealed class RefusalLog(TimeProvider time, NodeNames names, ILogger log
             var key = $"{peer:x} {reason}";
             if (!_known.ContainsKey(key) && _known.Count >= KnownMax && !ForgetOld())
             {
-                (peer, reason) = (0, "too many distinct peers or reasons to log separately.");
+                peer = 0;
+                reason = "too many distinct peers or reasons to log separately.";
                 key = reason;
             }
 

@@ -37,7 +37,8 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
 
             if (!_peers.TryGetValue(heartbeat.To, out var peer) || peer.Term != heartbeat.Term)
             {
-                _peers[heartbeat.To] = peer = new Sampling(heartbeat.Term);
+                peer = new Sampling(heartbeat.Term);
+                _peers[heartbeat.To] = peer;
             }
 
             if (heartbeat.ReadRound != peer.NewestRound)

@@ -51,6 +51,9 @@ internal sealed class StallMeter(long tick)
         // A stall within a turn looks like work, so a busy round cannot show that the stalls have ended.
         _calmStall = IsBusy ? _calmStall : stall;
         Stalls.Add(Math.Max(stall, _calmStall));
-        (_roundBegunAt, _squares, _longest, _working) = (now, 0, 0, 0);
+        _roundBegunAt = now;
+        _squares = 0;
+        _longest = 0;
+        _working = 0;
     }
 }

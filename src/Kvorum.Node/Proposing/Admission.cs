@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Kvorum.Kv;
 
 namespace Kvorum.Node;
@@ -23,21 +24,34 @@ internal sealed class Admission(
     public Action<LoadResource, string>? OnWait { get; set; }
 
     public Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending)) is > 0 and var bytes
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var bytes = _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending));
+        return bytes > 0
             ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
             : AdmitAsync(command, timeline, timeout, cancel);
+    }
 
     public void OnTurn(long tick) => _window.OnTurn(tick, board.Current);
 
-    public void Stop(string reason) => _window.Stop(_stopReason = reason);
+    public void Stop(string reason)
+    {
+        _stopReason = reason;
+        _window.Stop(reason);
+    }
+
+    /// <summary>
+    /// Returns the key of a user's second queue, in which lease renewals bypass that user's other writes. It cannot
+    /// collide with a user name, which never contains a line break.
+    /// </summary>
+    private static string RenewalQueueOf(string user) => user + '\n';
 
     private async Task<CommandResult> AdmitInWindowAsync(
         Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
-        // Renewals do not queue behind their user's other writes. No user's name contains a line break.
         var user = LogWindow.UserOf(command);
-        var place = _window.Enter(command is LeaseRenew ? user + '\n' : user, bytes, deadlineTick(timeout / 4 * 3));
+        var queue = command is LeaseRenew ? RenewalQueueOf(user) : user;
+        var place = _window.Enter(queue, bytes, deadlineTick(timeout / 4 * 3));
         var lastIndex = 0UL;
         try
         {
@@ -68,11 +82,19 @@ internal sealed class Admission(
     /// node could refuse because of outdated state, or underestimate a deleted range.
     /// </summary>
     private Task<CommandResult> AdmitAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        !CommandCost.ReturnsDeletedRange(command) && gate.CostOf(command) is var cost
-        && gate.Decide(command, cost, preview: null).Action is GateAction.Admit
-            ? SubmitAsync(command, cost, timeline, timeout, cancel)
-            : AdmitOnceCurrentAsync(command, timeline, timeout, cancel);
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        if (!CommandCost.ReturnsDeletedRange(command))
+        {
+            var cost = gate.CostOf(command);
+            if (gate.Decide(command, cost, preview: null).Action is GateAction.Admit)
+            {
+                return SubmitAsync(command, cost, timeline, timeout, cancel);
+            }
+        }
+
+        return AdmitOnceCurrentAsync(command, timeline, timeout, cancel);
+    }
 
     private async Task<CommandResult> AdmitOnceCurrentAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -113,8 +135,7 @@ internal sealed class Admission(
                 throw Overload(LoadResource.State, "the memory for the state and results");
             }
 
-            await new TaskCompletionSource().Task.WaitAsync(options.TickInterval, time, cancel) // Sleeps for a tick.
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await SleepOneTick(cancel);
             cancel.ThrowIfCancellationRequested();
         }
 
@@ -123,13 +144,22 @@ internal sealed class Admission(
         static OverloadedException Overload(LoadResource resource, string what) => new(what) { Resource = resource };
     }
 
+    /// <summary>Waits for one tick or until cancellation, without throwing.</summary>
+    private ConfiguredTaskAwaitable SleepOneTick(CancellationToken cancel)
+    {
+        var never = new TaskCompletionSource().Task;
+        return never.WaitAsync(options.TickInterval, time, cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     private Task<CommandResult> SubmitAsync(
         Command command, in CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var result = default(Task<CommandResult>);
         try
         {
-            return result = submit(command, timeline, timeout, cancel);
+            result = submit(command, timeline, timeout, cancel);
+            return result;
         }
         finally
         {

@@ -145,7 +145,9 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
         if (_time.GetElapsedTime(_windowStart, now) >= Window)
         {
             Stride = BitOperations.RoundUpToPowerOf2(1 + (_appendedInWindow * 3 / 2 / PerSecondMax));
-            (_windowStart, _appendedInWindow, _startedInWindow) = (now, 0, 0);
+            _windowStart = now;
+            _appendedInWindow = 0;
+            _startedInWindow = 0;
         }
     }
 

@@ -56,7 +56,8 @@ internal sealed class LineRing(int bytesMax)
     /// <summary>The number of the first line with a sequence above <paramref name="after"/>.</summary>
     public long FindAfter(long after)
     {
-        var (low, high) = (_firstLine, _nextLine);
+        var low = _firstLine;
+        var high = _nextLine;
         while (low < high)
         {
             var middle = low + ((high - low) / 2);
@@ -118,7 +119,8 @@ internal sealed class LineRing(int bytesMax)
         var bytes = new byte[size];
         for (var position = _nextByte - used; position < _nextByte;)
         {
-            var (from, to) = ((int)(position % _bytes.Length), (int)(position % size));
+            var from = (int)(position % _bytes.Length);
+            var to = (int)(position % size);
             var part = (int)Math.Min(_nextByte - position, Math.Min(_bytes.Length - from, size - to));
             _bytes.AsSpan(from, part).CopyTo(bytes.AsSpan(to));
             position += part;

@@ -32,7 +32,8 @@ internal sealed class PeerContacts(
                 return;
             }
 
-            _contacts.Add(contact = new Contact(peer));
+            contact = new Contact(peer);
+            _contacts.Add(contact);
         }
 
         // Only a handshake ends a disconnection, since a dead member's last messages may still arrive on its other
@@ -93,7 +94,8 @@ internal sealed class PeerContacts(
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
         var why = isDisconnected ? "the connection broke" : "it does not respond";
-        (contact.IsLost, contact.IsDisconnected) = (true, isDisconnected);
+        contact.IsLost = true;
+        contact.IsDisconnected = isDisconnected;
         record(new Note(Lost, $"lost contact with {who}: {why}", IsWarning: true)
         {
             Peer = contact.Peer,

@@ -144,7 +144,8 @@ public sealed class Recording
         Volatile.Write(ref _wasRead, 1);
         lock (_lock)
         {
-            var (message, other) = (_messages.FindAfter(after), _rest.FindAfter(after));
+            var message = _messages.FindAfter(after);
+            var other = _rest.FindAfter(after);
             var last = after;
             while (message < _messages.End || other < _rest.End)
             {

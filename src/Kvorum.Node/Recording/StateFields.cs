@@ -114,7 +114,8 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     /// <summary>Writes the full state, or only the scalar fields and the collections that changed.</summary>
     public void Write(Utf8JsonWriter json, bool isWhole)
     {
-        (_toldAt, _toldTimer) = (_told.Ticks, _told.TimerBegan);
+        _toldAt = _told.Ticks;
+        _toldTimer = _told.TimerBegan;
         json.WriteString("role"u8, _told.Role);
         json.WriteNumber("term"u8, _told.Term);
         json.WriteString("vote"u8, names.Of(_told.Vote));

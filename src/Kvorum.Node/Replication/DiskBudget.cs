@@ -49,7 +49,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         if (now >= _nextTick && !_isMeasuring && options.FreeDiskBytes is { } freeBytes
             && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > SharedMemory.HistoryBytesMin))
         {
-            (_nextTick, _measuredIndex) = (now + options.TicksOf(TimeSpan.FromSeconds(1)), engine.Applied.Value);
+            _nextTick = now + options.TicksOf(TimeSpan.FromSeconds(1));
+            _measuredIndex = engine.Applied.Value;
             _isMeasuring = true;
             log.Snapshots.WithFileBytes(fileBytes =>
             {
@@ -91,7 +92,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
 
     private long Divide(long free, long fileBytes)
     {
-        var (engine, segment) = (machine.Engine, options.WalSegmentBytes);
+        var engine = machine.Engine;
+        var segment = options.WalSegmentBytes;
         var space = free + fileBytes + (engine.KeepsRecords ? engine.BytesUsed : 0);
         var logBytes = Math.Min(options.SnapshotLogBytes, Math.Max(segment, space / ShareDivisor));
         log.Compactor.LimitLog(logBytes);

@@ -110,7 +110,8 @@ internal sealed class HistoryTrimmer(
     /// <param name="engineBytesMax">The memory available to an in-memory engine after the clients' share.</param>
     private (long Bytes, string Resource) Limit(long now, long engineBytesMax)
     {
-        var (quota, disk) = (options.QuotaOf(state.Machine), _disk.DataBytesMax(now));
+        var quota = options.QuotaOf(state.Machine);
+        var disk = _disk.DataBytesMax(now);
         var shares = options.Memory;
         var memory = long.MaxValue;
         if (!_engine.KeepsRecords)

@@ -183,7 +183,8 @@ internal sealed class ImpairmentJudge(NodeOptions options, ILogger logger)
         else if (_now - _warnedAt >= WarningPauseLimits * LimitTicks)
         {
             Log.Impaired(logger, NodeImpairedException.CauseOf(_impairment), AdviceFor(_impairment));
-            (_logged, _warnedAt) = (_impairment, _now);
+            _logged = _impairment;
+            _warnedAt = _now;
         }
     }
 

@@ -55,7 +55,8 @@ internal sealed class LeaderUpkeep(
 
         if (_ledTerm != raft.Term)
         {
-            (_ledTerm, _timedUpTo) = (raft.Term, default);
+            _ledTerm = raft.Term;
+            _timedUpTo = default;
             _acks.Clear();
             _choice.Begin(now, isByTransfer: _transferTerm == raft.Term);
         }
@@ -142,11 +143,13 @@ internal sealed class LeaderUpkeep(
 
     private void Decide(long now)
     {
-        var (own, rivals) = (Own(static window => window.Lowest), Rivals(now));
+        var own = Own(static window => window.Lowest);
+        var rivals = Rivals(now);
         var ranks = Array.ConvertAll(rivals, rival => (new NodeId(rival.Node), _choice.RankOf(rival, own, rivals)));
         if (!ranks.AsSpan().SequenceEqual(_ranks))
         {
-            step(new RankSuccessors(_ranks = ranks));
+            _ranks = ranks;
+            step(new RankSuccessors(ranks));
         }
 
         if (raft.IsTransferring || _choice.Decide(now, own, _hasBacklog || _meter.IsBusy, rivals) is not { } move)
@@ -164,7 +167,8 @@ internal sealed class LeaderUpkeep(
 
     private void Explain(LeaderMove move, string name)
     {
-        var (own, other) = (move.Own / 1000, move.Other / 1000);
+        var own = move.Own / 1000;
+        var other = move.Other / 1000;
         switch (move.Reason)
         {
             case LeaderMoveReason.Priority:
@@ -196,7 +200,8 @@ internal sealed class LeaderUpkeep(
             Finish(now, match);
             if (_since is null && last > _index)
             {
-                (_index, _since) = (last, now);
+                _index = last;
+                _since = now;
                 Finish(now, match);
             }
         }

@@ -77,7 +77,8 @@ internal sealed class Mending
 
             var asked = Array.Find(_peers, peer => peer.Node == _mender.Asked);
             var from = asked is null ? "" : $" from {(asked.Name.Length > 0 ? asked.Name : asked.Node.ToString())}";
-            var (first, last) = (_mender.MissingFirst, _mender.MissingLast);
+            var first = _mender.MissingFirst;
+            var last = _mender.MissingLast;
             return "it is repairing its log: "
                 + $"{(first == last ? $"entry {last}" : $"entries {first} to {last}")}{from}.";
         }

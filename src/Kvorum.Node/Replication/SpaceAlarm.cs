@@ -49,7 +49,9 @@ internal sealed class SpaceAlarm(
             : Obsolete(raft, hasRoom: bytes <= quota - (quota / FreeDivisor));
         if (wanted != _wanted)
         {
-            (_wanted, _confirmation, _since) = (wanted, null, null);
+            _wanted = wanted;
+            _confirmation = null;
+            _since = null;
         }
 
         if (wanted is null)
@@ -65,7 +67,9 @@ internal sealed class SpaceAlarm(
         }
         else if (wanted.IsRaised && (bytes < _least.Bytes || (MayGiveBack && _engine.Revision == _least.Revision)))
         {
-            (_since, _least) = (now, (bytes, _engine.Revision)); // The engine is still reclaiming memory.
+            // The engine is still reclaiming memory, so restart the wait.
+            _since = now;
+            _least = (bytes, _engine.Revision);
         }
         else if (now - _since >= (wanted.IsRaised ? options.ElectionTicks
             : options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))

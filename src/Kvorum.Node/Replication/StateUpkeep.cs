@@ -53,7 +53,8 @@ internal sealed class StateUpkeep(
     private void SaveAppliedWithoutQuorum(long now, RaftNode raft)
     {
         _leaderSeenAt = raft.Leader is null ? _leaderSeenAt : now;
-        var (applier, last) = (state.Applier, raft.LastEntry);
+        var applier = state.Applier;
+        var last = raft.LastEntry;
         var isFollowing = raft.Leader is not null && raft.Role is not Role.Leader;
         if (isFollowing || raft.AppliedIndex < raft.CommitIndex || applier.Restart.IsOutdated
             || _saved == (raft.AppliedIndex, last)

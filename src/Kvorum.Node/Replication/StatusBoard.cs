@@ -206,7 +206,8 @@ internal sealed class StatusBoard
             members[i] = member;
         }
 
-        return _members = members;
+        _members = members;
+        return members;
     }
 
     private static MemberStatus Myself(RaftNode raft, MemberRecord record)

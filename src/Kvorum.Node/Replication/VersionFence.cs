@@ -32,8 +32,11 @@ internal sealed class VersionFence
 
     public VersionFence(NodeOptions options, NodeRecovery recovery, ITransport transport, ILogger logger)
     {
-        (_options, _transport, _logger) = (options, transport, logger);
-        (_directory, _machine) = (recovery.Directory, recovery.Machine);
+        _options = options;
+        _transport = transport;
+        _logger = logger;
+        _directory = recovery.Directory;
+        _machine = recovery.Machine;
         _bootstrapVersion = transport.CarriesVersions ? options.SupportedVersion : ClusterVersion.Initial;
         if (recovery.IsBootstrapping && _directory.Identity.Peers.Count == 0)
         {
@@ -249,7 +252,8 @@ internal sealed class VersionFence
                 }
                 else if (peer.Supported >= version && (asks || peer.WantsReply))
                 {
-                    (peer.WantsReply, peer.AskAt) = (false, now + _options.HeartbeatTicks);
+                    peer.WantsReply = false;
+                    peer.AskAt = now + _options.HeartbeatTicks;
                     (work ??= []).Add((node, new FenceNotice(version, asks)));
                 }
             }

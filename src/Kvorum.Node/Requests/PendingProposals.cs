@@ -156,7 +156,8 @@ internal sealed class PendingProposals
         public PendingProposal Take(LogIndex index)
         {
             var at = (int)index.CountSince(first.Index);
-            (var waiter, waiters[at]) = (waiters[at], new PendingProposal(long.MaxValue));
+            var waiter = waiters[at];
+            waiters[at] = new PendingProposal(long.MaxValue);
             return waiter;
         }
 

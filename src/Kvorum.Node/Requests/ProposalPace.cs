@@ -56,6 +56,7 @@ internal sealed class ProposalPace(long bytesMax, int heartbeatTicks)
     public void Clear()
     {
         _appended.Clear();
-        (AppendedBytes, _sent) = (0, default);
+        AppendedBytes = 0;
+        _sent = default;
     }
 }

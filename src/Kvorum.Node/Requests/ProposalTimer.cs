@@ -50,7 +50,10 @@ internal sealed class ProposalTimer
         public Flight(
             PendingProposal waiter, ProposalTimeline timeline, ulong requestId, int offset, ProposeOutcome outcome)
         {
-            (_waiter, _timeline, _requestId, _offset) = (waiter, timeline, requestId, offset);
+            _waiter = waiter;
+            _timeline = timeline;
+            _requestId = requestId;
+            _offset = offset;
             timeline.ProposedAt = timeline.Now;
             timeline.ForwardedTo = outcome.Result is ProposeResult.Forwarded ? outcome.Leader?.Value : null;
             if (outcome.Result is ProposeResult.Appended)
@@ -75,7 +78,8 @@ internal sealed class ProposalTimer
             if (_write is null && effects.Append is [var first, ..] appended
                 && first.Index <= entry.Index && entry.Index <= appended[^1].Index)
             {
-                (_write, _timeline.AppendedAt) = (effects.Write, _timeline.Now);
+                _write = effects.Write;
+                _timeline.AppendedAt = _timeline.Now;
             }
             else if (input is Persisted persisted && persisted.Id >= _write && _timeline.SyncedAt == 0)
             {
@@ -103,7 +107,8 @@ internal sealed class ProposalTimer
         {
             for (var i = 0; i < responses.Count; i++)
             {
-                var (response, offset) = (responses[i], _offset - responses[i].Offset);
+                var response = responses[i];
+                var offset = _offset - responses[i].Offset;
                 if (response.RequestId == _requestId && offset >= 0 && offset < response.Count)
                 {
                     if (response.Accepted)
@@ -122,7 +127,9 @@ internal sealed class ProposalTimer
         {
             var index = first.Index.Plus((ulong)offset);
             _entry = new EntryId(first.Term, index);
-            (_timeline.Term, _timeline.Index, _timeline.PlacedAt) = (first.Term.Value, index.Value, _timeline.Now);
+            _timeline.Term = first.Term.Value;
+            _timeline.Index = index.Value;
+            _timeline.PlacedAt = _timeline.Now;
         }
 
         private void Acknowledge(ulong follower)

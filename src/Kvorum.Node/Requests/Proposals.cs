@@ -124,7 +124,9 @@ internal sealed class Proposals(
             if (i - first == proposalsMax || changesKind || (i > first && bytes + size > LinkWindow.InitialBytes))
             {
                 _held.AddLast(Slice(batch, first, i - first));
-                (first, bytes, isWaiting) = (i, 0, true);
+                first = i;
+                bytes = 0;
+                isWaiting = true;
             }
 
             bytes += size;
@@ -307,7 +309,8 @@ internal sealed class Proposals(
     {
         GiveUp(0, isLeaderGone: true);
         _deferred = 0;
-        _hasGivenUp = _isPaced = false;
+        _hasGivenUp = false;
+        _isPaced = false;
         _pace.Clear();
     }
 

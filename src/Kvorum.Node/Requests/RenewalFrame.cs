@@ -41,7 +41,8 @@ internal readonly record struct RenewalFrame(ulong RequestId, LeaseRenew? Comman
     public byte[] Encode()
     {
         var bytes = new byte[Command is null ? ResponseBytes : HeaderBytes + CommandCodec.Size(Command)];
-        (bytes[0], bytes[1]) = (Marker, Command is null ? Response : Request);
+        bytes[0] = Marker;
+        bytes[1] = Command is null ? Response : Request;
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(2), RequestId);
         if (Command is not null)
         {

@@ -131,10 +131,12 @@ internal sealed class RenewalRelay(
     {
         if (renewal.SentTo == 0)
         {
-            _sent[renewal.RequestId = ++_lastRequestId] = renewal.Waiter;
+            renewal.RequestId = ++_lastRequestId;
+            _sent[renewal.RequestId] = renewal.Waiter;
         }
 
-        (renewal.SentTo, renewal.SentAt) = (leader, now);
+        renewal.SentTo = leader;
+        renewal.SentAt = now;
         return new RenewalFrame(renewal.RequestId, renewal.Command).Encode();
     }
 

@@ -99,7 +99,8 @@ public sealed class DurationCounts
         }
 
         var durations = new long[thousandths.Length];
-        var (seen, at) = (0L, -1);
+        var seen = 0L;
+        var at = -1;
         for (var i = 0; i < thousandths.Length; i++)
         {
             var wanted = Math.Max(1, ((thousandths[i] * total) + 999) / 1000);

@@ -17,7 +17,8 @@ internal sealed class SampleWindow(int size)
 
     public void Add(long microseconds)
     {
-        Last = _samples[_next] = Math.Max(0, microseconds);
+        Last = Math.Max(0, microseconds);
+        _samples[_next] = Last;
         _next = (_next + 1) % size;
     }
 

@@ -38,11 +38,19 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     public KeyEvent? Offer(
         long revision, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, Func<KeyEvent, bool> accept)
     {
-        var (index, high) = (_first, _events.Count);
+        var index = _first;
+        var high = _events.Count;
         while (index < high)
         {
             var middle = (index + high) / 2;
-            (index, high) = At(middle).Revision < revision ? (middle + 1, high) : (index, middle);
+            if (At(middle).Revision < revision)
+            {
+                index = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         while (index < _events.Count)
@@ -51,7 +59,8 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             {
                 foreach (var offset in Search(index, key, rangeEnd))
                 {
-                    if (At(index + offset) is var found && !accept(found))
+                    var found = At(index + offset);
+                    if (!accept(found))
                     {
                         return found;
                     }
@@ -59,9 +68,14 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 
                 index += _blockEvents;
             }
-            else if (At(index++) is var next && RangeQuery.Contains(key, rangeEnd, next.Row.Key) && !accept(next))
+            else
             {
-                return next;
+                var next = At(index);
+                index++;
+                if (RangeQuery.Contains(key, rangeEnd, next.Row.Key) && !accept(next))
+                {
+                    return next;
+                }
             }
         }
 
@@ -123,12 +137,20 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private int[] Search(int block, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
         var order = _keyOrders[block / _blockEvents] ??= Sort(block);
-        var (start, end) = (0, order.Length);
+        var start = 0;
+        var end = order.Length;
         while (start < end)
         {
             var middle = (start + end) / 2;
             var isBefore = key.SequenceCompareTo(At(block + order[middle]).Row.Key) > 0;
-            (start, end) = isBefore ? (middle + 1, end) : (start, middle);
+            if (isBefore)
+            {
+                start = middle + 1;
+            }
+            else
+            {
+                end = middle;
+            }
         }
 
         while (end < order.Length && RangeQuery.Contains(key, rangeEnd, At(block + order[end]).Row.Key))

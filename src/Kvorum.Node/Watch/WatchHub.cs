@@ -198,7 +198,8 @@ internal sealed class WatchHub
             lock (_publishLock)
             {
                 (_matching, _published) = (_published, _matching);
-                (revision, _publishedBytes) = (_publishedRevision, 0);
+                revision = _publishedRevision;
+                _publishedBytes = 0;
             }
 
             foreach (var happened in _matching)
@@ -260,7 +261,8 @@ internal sealed class WatchHub
                 _index.Remove(watcher);
             }
 
-            if (--_watchers == 0)
+            _watchers--;
+            if (_watchers == 0)
             {
                 _waiting.Clear();
             }

@@ -171,7 +171,8 @@ internal sealed class WatcherIndex
 
         public Interval Link(Interval? left, Interval? right)
         {
-            (Left, Right) = (left, right);
+            Left = left;
+            Right = right;
             Farthest = Farther(left?.Farthest).Farther(right?.Farthest);
             return this;
         }

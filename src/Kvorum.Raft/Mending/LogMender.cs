@@ -214,7 +214,8 @@ public sealed class LogMender
         {
             // Try each peer once, then wait for the retry interval.
             _leaderRefusedAt = reply.From == _leader ? _now : _leaderRefusedAt;
-            return ++_refusals < _peers.Length ? AskNext() : null;
+            _refusals++;
+            return _refusals < _peers.Length ? AskNext() : null;
         }
 
         if (!TryTake(reply))

@@ -10,6 +10,10 @@ public static class EntryCodec
     /// <summary>Bytes before the payload.</summary>
     public const int HeaderBytes = 21;
 
+    private const int KindAt = 4;
+    private const int TermAt = 5;
+    private const int IndexAt = 13;
+
     /// <summary>Encoded size of <paramref name="entry"/> in bytes.</summary>
     public static int Size(in LogEntry entry) => HeaderBytes + entry.Payload.Length;
 
@@ -21,9 +25,9 @@ public static class EntryCodec
     {
         var payload = entry.Payload.Span;
         BinaryPrimitives.WriteUInt32LittleEndian(output, (uint)payload.Length);
-        output[4] = (byte)entry.Kind;
-        BinaryPrimitives.WriteUInt64LittleEndian(output[5..], entry.Term.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[13..], entry.Index.Value);
+        output[KindAt] = (byte)entry.Kind;
+        BinaryPrimitives.WriteUInt64LittleEndian(output[TermAt..], entry.Term.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[IndexAt..], entry.Index.Value);
         payload.CopyTo(output[HeaderBytes..]);
         return HeaderBytes + payload.Length;
     }
@@ -40,15 +44,15 @@ public static class EntryCodec
 
         var header = input.Span;
         var length = BinaryPrimitives.ReadUInt32LittleEndian(header);
-        var kind = (EntryKind)header[4];
+        var kind = (EntryKind)header[KindAt];
         if (length > (uint)(input.Length - HeaderBytes) || kind is < EntryKind.NoOp or > EntryKind.Membership)
         {
             return false;
         }
 
         var id = new EntryId(
-            new Term(BinaryPrimitives.ReadUInt64LittleEndian(header[5..])),
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(header[13..])));
+            new Term(BinaryPrimitives.ReadUInt64LittleEndian(header[TermAt..])),
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(header[IndexAt..])));
         entry = new LogEntry(id, kind, input.Slice(HeaderBytes, (int)length));
         consumed = HeaderBytes + (int)length;
         return true;

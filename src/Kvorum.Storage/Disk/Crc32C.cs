@@ -33,7 +33,8 @@ internal static class Crc32C
         for (; bytes.Length >= 3 * LaneBytes; bytes = bytes[(3 * LaneBytes)..])
         {
             var words = MemoryMarshal.Cast<byte, ulong>(bytes[..(3 * LaneBytes)]);
-            var (second, third) = (0u, 0u);
+            var second = 0u;
+            var third = 0u;
             for (var i = 0; i < LaneWords; i++)
             {
                 register = Add(register, words[i]);

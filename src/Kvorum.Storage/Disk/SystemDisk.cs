@@ -76,7 +76,8 @@ internal sealed class SystemDisk : IDisk
 
     public void SyncDirectory(string path)
     {
-        if (TrySyncDirectory(path) is not 0 and var error)
+        var error = TrySyncDirectory(path);
+        if (error != 0)
         {
             throw SyncFailed("fsync of directory", path, error);
         }
@@ -126,7 +127,11 @@ internal sealed class SystemDisk : IDisk
     /// Returns a path's attributes, or null if it does not exist. Unlike File.Exists, it throws on other errors.
     /// </summary>
     private static FileAttributes? AttributesOf(string path) => Attempt<FileAttributes?>("stat", path, () =>
-        new FileInfo(path).Attributes is var attributes && (int)attributes == -1 ? null : attributes);
+    {
+        var attributes = new FileInfo(path).Attributes;
+        var isMissing = (int)attributes == -1;
+        return isMissing ? null : attributes;
+    });
 
     private static bool IsDirectory(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == true;
 

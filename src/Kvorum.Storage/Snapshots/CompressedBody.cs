@@ -100,7 +100,8 @@ internal sealed class CompressedBody : IDisposable
             throw new InvalidDataException("a compressed block is truncated or malformed");
         }
 
-        (_start, _end) = (0, length);
+        _start = 0;
+        _end = length;
         return true;
     }
 }

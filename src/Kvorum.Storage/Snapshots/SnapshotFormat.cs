@@ -28,7 +28,17 @@ internal static class SnapshotFormat
     private const uint Version = 2;
     private const int FixedHeaderBytes = 48;
     private const int FixedNoteBytes = 56;
+    private const int VersionAt = 8;
     private const int ChecksumAt = 12;
+    private const int GroupAt = 16;
+    private const int FormatAt = 20;
+    private const int LastIncludedAt = 24;
+    private const int ChunkSizeAt = 40;
+    private const int MembershipAt = 44;
+    private const int TransferLengthAt = 40;
+    private const int TransferChecksumAt = 48;
+    private const int TransferMembershipAt = 52;
+    private const int FileChecksumAt = 16; // Relative to the start of the footer.
     private const int UnsyncedBytesMax = 32 << 20;
 
     private static ReadOnlySpan<byte> Magic => "KVSNAP1\0"u8;
@@ -72,12 +82,12 @@ internal static class SnapshotFormat
     {
         var bytes = new byte[FixedHeaderBytes + MembershipCodec.Size(membership)];
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), (uint)format);
-        WalBodies.Write(bytes.AsSpan(24), lastIncluded);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(40), ChunkBytes);
-        WriteMembership(bytes.AsSpan(44), membership);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(VersionAt), Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(GroupAt), group.Value);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(FormatAt), (uint)format);
+        WalBodies.Write(bytes.AsSpan(LastIncludedAt), lastIncluded);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChunkSizeAt), ChunkBytes);
+        WriteMembership(bytes.AsSpan(MembershipAt), membership);
         salt = Crc32C.Of(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChecksumAt), salt);
         return bytes;
@@ -105,8 +115,8 @@ internal static class SnapshotFormat
             return "no snapshot header";
         }
 
-        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
-        length = FixedHeaderBytes + MembershipBytes(version, input[44..]);
+        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]);
+        length = FixedHeaderBytes + MembershipBytes(version, input[MembershipAt..]);
         if (length > input.Length || length > HeaderBytesMax || !TryVerify(input[..length], out salt))
         {
             return "the header does not match its checksum";
@@ -114,22 +124,24 @@ internal static class SnapshotFormat
 
         if (version is < 1 or > Version
             || FormatOf(input) is < BodyFormat.Plain or > BodyFormat.Files
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[40..]) != ChunkBytes)
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[ChunkSizeAt..]) != ChunkBytes)
         {
             return "written by a version this one does not know";
         }
 
-        if (BinaryPrimitives.ReadUInt32LittleEndian(input[16..]) != group.Value)
+        if (BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..]) != group.Value)
         {
             return "a snapshot of another group";
         }
 
-        lastIncluded = WalBodies.ReadEntryId(input[24..]);
-        return TryReadMembership(version, input[44..length], out membership) ? null : "a membership that cannot be";
+        lastIncluded = WalBodies.ReadEntryId(input[LastIncludedAt..]);
+        return TryReadMembership(version, input[MembershipAt..length], out membership)
+            ? null
+            : "a membership that cannot be";
     }
 
     public static BodyFormat FormatOf(ReadOnlySpan<byte> header) =>
-        (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[20..]);
+        (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[FormatAt..]);
 
     /// <summary>The bytes of a whole file that has no body.</summary>
     public static byte[] WriteWithoutBody(GroupId group, EntryId lastIncluded, Membership membership)
@@ -144,7 +156,7 @@ internal static class SnapshotFormat
     {
         output[..FooterBytes].Clear();
         BinaryPrimitives.WriteInt64LittleEndian(output[8..], bodyBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[16..], fileChecksum);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[FileChecksumAt..], fileChecksum);
         BinaryPrimitives.WriteUInt32LittleEndian(output[4..], Crc32C.Of(salt, output[8..FooterBytes]));
     }
 
@@ -157,7 +169,7 @@ internal static class SnapshotFormat
 
     /// <summary>Whether the bytes are a valid footer, without verifying the file checksum that it contains.</summary>
     public static bool IsFooter(ReadOnlySpan<byte> input, uint salt, long bodyBytes) =>
-        IsFooter(input, salt, bodyBytes, BinaryPrimitives.ReadUInt32LittleEndian(input[16..]));
+        IsFooter(input, salt, bodyBytes, BinaryPrimitives.ReadUInt32LittleEndian(input[FileChecksumAt..]));
 
     /// <summary>Fills in the header in front of <paramref name="dataBytes"/> bytes of data.</summary>
     public static void WriteChunkHeader(Span<byte> chunk, uint salt, long bodyOffset, int dataBytes)
@@ -179,12 +191,12 @@ internal static class SnapshotFormat
     {
         var bytes = new byte[FixedNoteBytes + MembershipCodec.Size(snapshot.Membership)];
         NoteMagic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        WalBodies.Write(bytes.AsSpan(24), snapshot.LastIncluded);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(40), snapshot.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(48), snapshot.Checksum);
-        WriteMembership(bytes.AsSpan(52), snapshot.Membership);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(VersionAt), Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(GroupAt), group.Value);
+        WalBodies.Write(bytes.AsSpan(LastIncludedAt), snapshot.LastIncluded);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(TransferLengthAt), snapshot.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(TransferChecksumAt), snapshot.Checksum);
+        WriteMembership(bytes.AsSpan(TransferMembershipAt), snapshot.Membership);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChecksumAt), Crc32C.Of(bytes));
         return bytes;
     }
@@ -194,20 +206,20 @@ internal static class SnapshotFormat
     {
         snapshot = null;
         if (input.Length < FixedNoteBytes || !input.StartsWith(NoteMagic)
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[8..]) != Version
-            || FixedNoteBytes + MembershipBytes(Version, input[52..]) != input.Length
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]) != Version
+            || FixedNoteBytes + MembershipBytes(Version, input[TransferMembershipAt..]) != input.Length
             || !TryVerify(input, out _)
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[16..]) != group.Value
-            || !TryReadMembership(Version, input[52..], out var membership))
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..]) != group.Value
+            || !TryReadMembership(Version, input[TransferMembershipAt..], out var membership))
         {
             return false;
         }
 
         snapshot = new SnapshotDescriptor(
-            WalBodies.ReadEntryId(input[24..]),
+            WalBodies.ReadEntryId(input[LastIncludedAt..]),
             membership,
-            BinaryPrimitives.ReadUInt64LittleEndian(input[40..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[48..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(input[TransferLengthAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[TransferChecksumAt..]));
         return true;
     }
 

@@ -11,17 +11,18 @@ internal static class DamagedSegment
     /// <exception cref="DataDirectoryException">An intact header names another cluster, node or version.</exception>
     public static WalScan Open(IDiskFile stored, ulong sequence, WalOptions? owner, WalWindow window)
     {
-        var (file, size) = (new ZeroedWhereUnreadable(stored), Math.Min(stored.Length, WalOptions.SegmentBytesMax));
+        var file = new ZeroedWhereUnreadable(stored);
+        var size = Math.Min(stored.Length, WalOptions.SegmentBytesMax);
         var front = new byte[WalSegmentHeader.Bytes];
         file.Read(front, 0);
         owner ??= new WalOptions
         {
-            ClusterId = BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(16)),
-            Node = new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(24))),
+            ClusterId = BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(WalSegmentHeader.ClusterAt)),
+            Node = new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(WalSegmentHeader.NodeAt))),
         };
         try
         {
-            var statedSize = BinaryPrimitives.ReadInt64LittleEndian(front.AsSpan(40));
+            var statedSize = BinaryPrimitives.ReadInt64LittleEndian(front.AsSpan(WalSegmentHeader.SizeAt));
             var header = WalSegmentHeader.Read(file.Path, front, statedSize, owner, sequence, out var salt);
             return new WalScan(new WalSegment(file, sequence, size, salt), header, window);
         }
@@ -38,12 +39,15 @@ internal static class DamagedSegment
     /// </summary>
     private static uint FindSalt(WalScan scan)
     {
-        for (long offset = WalSegmentHeader.Bytes; offset < scan.FindWritten(); offset += 8)
+        for (long offset = WalSegmentHeader.Bytes; offset < scan.FindWritten(); offset += WalRecordHeader.Alignment)
         {
-            if (scan.TryReadAt(offset, out var first) && scan.TryReadAt(offset + first.PaddedLength, out var next)
-                && SaltOf(first) is var salt && salt == SaltOf(next))
+            if (scan.TryReadAt(offset, out var first) && scan.TryReadAt(offset + first.PaddedLength, out var next))
             {
-                return salt;
+                var salt = SaltOf(first);
+                if (salt == SaltOf(next))
+                {
+                    return salt;
+                }
             }
         }
 

@@ -83,7 +83,8 @@ public sealed partial class Wal
                 {
                     wal.Append(group, [.. record]);
                     wal.Sync(); // This sync only bounds the write buffer.
-                    (record, bytes) = ([], 0);
+                    record = [];
+                    bytes = 0;
                 }
             }
 

@@ -4,46 +4,6 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>Settings of the write-ahead log.</summary>
-public sealed record WalOptions
-{
-    /// <summary>The smallest segment, in bytes.</summary>
-    public const long SegmentBytesMin = 512;
-
-    /// <summary>The largest segment, in bytes.</summary>
-    public const long SegmentBytesMax = 1024L * 1024 * 1024;
-
-    /// <summary>Size of a full-grown segment file in bytes, zero-filled before use. Default 64 MiB.</summary>
-    public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
-
-    /// <summary>Segments double from this size, so that a new node starts quickly and takes little disk.</summary>
-    internal long FirstSegmentBytes { get; init; } = 1024 * 1024;
-
-    /// <summary>
-    /// Whether to treat a torn tail as corruption. Set it if corruption was found earlier, since that can look like a
-    /// torn write.
-    /// </summary>
-    public bool RefusesTornTail { get; init; }
-
-    /// <summary>
-    /// The cluster's id. Every segment header contains it, so that another cluster's segment is refused.
-    /// </summary>
-    public required ulong ClusterId { get; init; }
-
-    /// <summary>The node's id, which every segment header contains.</summary>
-    public required NodeId Node { get; init; }
-
-    internal long SegmentBytesOf(ulong sequence) =>
-        Math.Min(SegmentBytes, FirstSegmentBytes << (int)Math.Min(sequence - 1, 30));
-}
-
-/// <summary>What the log held for one group when it was opened.</summary>
-/// <param name="LogStart">The entry just before the first one kept.</param>
-/// <param name="Entries">
-/// The verified entries. They are read from disk on demand, by one thread, and are valid until the log is truncated.
-/// </param>
-public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOnlyList<LogEntry> Entries);
-
 /// <summary>
 /// The write-ahead log, which stores Raft's persistent state: the term, the vote and the entries. It consists of
 /// preallocated segment files with checksummed records (docs/formats.md). The node's log writer appends Raft's writes
@@ -378,7 +338,8 @@ public sealed partial class Wal : IDisposable
         }
 
         Publish();
-        (_isPartlyWritten, _isClosedInOrder) = (false, false);
+        _isPartlyWritten = false;
+        _isClosedInOrder = false;
         _batch.Restart();
     }
 
@@ -567,3 +528,10 @@ public sealed class WalCorruptException : IOException
 
     public long Offset { get; }
 }
+
+/// <summary>What the log held for one group when it was opened.</summary>
+/// <param name="LogStart">The entry just before the first one kept.</param>
+/// <param name="Entries">
+/// The verified entries. They are read from disk on demand, by one thread, and are valid until the log is truncated.
+/// </param>
+public sealed record RecoveredLog(HardState HardState, EntryId LogStart, IReadOnlyList<LogEntry> Entries);

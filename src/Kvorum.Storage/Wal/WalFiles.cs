@@ -132,7 +132,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     /// </summary>
     public void MakeReady(in WalSegmentHeader header)
     {
-        var (sequence, size) = (header.Sequence, header.Size);
+        var sequence = header.Sequence;
+        var size = header.Size;
         if (_ready.Exists(file => file.Sequence == sequence && file.Size == size))
         {
             return;
@@ -153,7 +154,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         MakeReady(header);
         var sequence = header.Sequence;
         var ready = _ready.FindIndex(file => file.Sequence == sequence);
-        var (from, name) = (_ready[ready].Name, WalSegment.NameOf(sequence));
+        var from = _ready[ready].Name;
+        var name = WalSegment.NameOf(sequence);
         Span<byte> bytes = stackalloc byte[WalSegmentHeader.Bytes];
         var salt = header.Write(bytes);
         if (from != name)

@@ -39,28 +39,41 @@ internal readonly record struct WalRecordHeader(
 {
     public const int Bytes = 48;
 
+    /// <summary>Records start at multiples of this many bytes.</summary>
+    public const int Alignment = 8;
+
     /// <summary>
     /// The maximum size of a record, which bounds the read that a corrupt length can cause. Any single entry fits.
     /// </summary>
     public const int LengthMax = 64 * 1024 * 1024;
 
+    private const int LengthAt = 4;
+    private const int TypeAt = 8;
+    private const int GroupAt = 12;
+    private const int SegmentAt = 16;
+    private const int OffsetAt = 24;
+    private const int HorizonAt = 28;
+    private const int PreviousAt = 32;
+    private const int CountAt = 36;
+    private const int FirstAt = 40;
+
     /// <summary>The record's total size: header, body and padding.</summary>
     public int PaddedLength => Pad(Length);
 
-    public static int Pad(int length) => (length + 7) & ~7;
+    public static int Pad(int length) => (length + Alignment - 1) & ~(Alignment - 1);
 
     public void Write(Span<byte> output)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(output, Checksum);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[4..], (uint)Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[8..], (uint)Type); // The upper three bytes are reserved.
-        BinaryPrimitives.WriteUInt32LittleEndian(output[12..], Group.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[16..], Segment);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[24..], Offset);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[28..], Horizon);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[32..], Previous);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[36..], (uint)Count);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[40..], First.Value);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[LengthAt..], (uint)Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[TypeAt..], (uint)Type); // The upper three bytes are reserved.
+        BinaryPrimitives.WriteUInt32LittleEndian(output[GroupAt..], Group.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[SegmentAt..], Segment);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[OffsetAt..], Offset);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[HorizonAt..], Horizon);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[PreviousAt..], Previous);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[CountAt..], (uint)Count);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[FirstAt..], First.Value);
     }
 
     /// <param name="input">The bytes from the record on, to the end of what may be read.</param>
@@ -81,14 +94,14 @@ internal readonly record struct WalRecordHeader(
             return false;
         }
 
-        var length = BinaryPrimitives.ReadUInt32LittleEndian(input[4..]);
-        var type = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
-        var count = BinaryPrimitives.ReadUInt32LittleEndian(input[36..]);
-        var horizon = BinaryPrimitives.ReadUInt32LittleEndian(input[28..]);
+        var length = BinaryPrimitives.ReadUInt32LittleEndian(input[LengthAt..]);
+        var type = BinaryPrimitives.ReadUInt32LittleEndian(input[TypeAt..]);
+        var count = BinaryPrimitives.ReadUInt32LittleEndian(input[CountAt..]);
+        var horizon = BinaryPrimitives.ReadUInt32LittleEndian(input[HorizonAt..]);
         if (length < Bytes || length > LengthMax || Pad((int)length) > available
             || type is < (uint)WalRecordType.Entries or > (uint)WalRecordType.Closed
-            || BinaryPrimitives.ReadUInt64LittleEndian(input[16..]) != segment
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[24..]) != offset
+            || BinaryPrimitives.ReadUInt64LittleEndian(input[SegmentAt..]) != segment
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[OffsetAt..]) != offset
             || horizon > offset || count > length / EntryCodec.HeaderBytes)
         {
             return false;
@@ -98,13 +111,13 @@ internal readonly record struct WalRecordHeader(
             BinaryPrimitives.ReadUInt32LittleEndian(input),
             (int)length,
             (WalRecordType)type,
-            new GroupId(BinaryPrimitives.ReadUInt32LittleEndian(input[12..])),
+            new GroupId(BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..])),
             segment,
             offset,
             horizon,
-            BinaryPrimitives.ReadUInt32LittleEndian(input[32..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[PreviousAt..]),
             (int)count,
-            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(input[40..])));
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(input[FirstAt..])));
         return true;
     }
 

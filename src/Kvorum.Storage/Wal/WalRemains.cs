@@ -20,7 +20,11 @@ public sealed class WalRemains
     private Run? _open;
     private bool _isClosed;
 
-    private WalRemains(IDisk disk, GroupId group) => (_disk, _group) = (disk, group);
+    private WalRemains(IDisk disk, GroupId group)
+    {
+        _disk = disk;
+        _group = group;
+    }
 
     /// <summary>The log's last index according to its intact records.</summary>
     public LogIndex LastSeen { get; private set; }
@@ -38,7 +42,8 @@ public sealed class WalRemains
     public static WalRemains Read(
         IDisk disk, string directory, WalOptions? owner, GroupId group, CancellationToken cancel)
     {
-        var (remains, window) = (new WalRemains(disk, group), new WalWindow());
+        var remains = new WalRemains(disk, group);
+        var window = new WalWindow();
         WalScan? last = null;
         foreach (var name in disk.List(directory))
         {
@@ -76,7 +81,8 @@ public sealed class WalRemains
     /// <summary>The entries that continue a committed state, up to the first missing one; read on demand.</summary>
     public IEnumerable<LogEntry> After(EntryId committed)
     {
-        var (last, found) = (committed, Enumerable.Empty<LogEntry>());
+        var last = committed;
+        var found = Enumerable.Empty<LogEntry>();
         for (var i = 0; i < _runs.Count; i++)
         {
             // A later range overwrites all entries from its first index on.
@@ -134,7 +140,7 @@ public sealed class WalRemains
             cancel.ThrowIfCancellationRequested();
             if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
             {
-                offset += 8;
+                offset += WalRecordHeader.Alignment;
                 continue;
             }
 
@@ -145,7 +151,8 @@ public sealed class WalRemains
 
             if (record.Type is WalRecordType.Sealed)
             {
-                (scan.IsSealed, scan.End) = (true, offset);
+                scan.IsSealed = true;
+                scan.End = offset;
                 // The next segment's header links to the record before the seal.
                 scan.Last = record with { Checksum = record.Previous };
                 return;
@@ -157,7 +164,9 @@ public sealed class WalRemains
             }
 
             offset += record.PaddedLength;
-            (scan.End, scan.Last, _isClosed) = (offset, record, record.Type is WalRecordType.Closed);
+            scan.End = offset;
+            scan.Last = record;
+            _isClosed = record.Type is WalRecordType.Closed;
         }
     }
 
@@ -168,7 +177,8 @@ public sealed class WalRemains
             case WalRecordType.Entries when WalEntries.IsWellFormed(record, body):
                 if (_open is null || record.First < _open.First || record.First > _open.End)
                 {
-                    _runs.Add(_open = new Run(record.First, previous: null));
+                    _open = new Run(record.First, previous: null);
+                    _runs.Add(_open);
                 }
 
                 _open.Entries.Add(WalLocation.Of(segment, record));
@@ -176,7 +186,8 @@ public sealed class WalRemains
                 break;
             case WalRecordType.Reset when body.Length == WalBodies.ResetBytes:
                 var start = WalBodies.ReadEntryId(body.Span);
-                _runs.Add(_open = new Run(start.Index.Next, start));
+                _open = new Run(start.Index.Next, start);
+                _runs.Add(_open);
                 LastSeen = start.Index;
                 break;
             case WalRecordType.Checkpoint when body.Length == WalBodies.CheckpointBytes:

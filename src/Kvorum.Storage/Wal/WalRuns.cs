@@ -107,11 +107,12 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
 
                 chain = record.Checksum;
                 offset += record.PaddedLength;
-                (scan.End, scan.Last) = (offset, record);
+                scan.End = offset;
+                scan.Last = record;
                 continue;
             }
 
-            var next = FindRecord(scan, offset + 8, written, ref budget);
+            var next = FindRecord(scan, offset + WalRecordHeader.Alignment, written, ref budget);
             if (budget < 0)
             {
                 return false;
@@ -133,7 +134,7 @@ internal sealed class WalRuns(IDisk disk, WalFiles files, WalOptions options, Gr
 
     private static long FindRecord(WalScan scan, long from, long written, ref long budget)
     {
-        for (var offset = from; offset < written && budget >= 0; offset += 8)
+        for (var offset = from; offset < written && budget >= 0; offset += WalRecordHeader.Alignment)
         {
             if (TryReadAt(scan, offset, ref budget, out _))
             {

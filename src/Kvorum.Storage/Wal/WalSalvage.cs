@@ -104,7 +104,7 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
         {
             if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
             {
-                offset += 8;
+                offset += WalRecordHeader.Alignment;
                 continue;
             }
 

@@ -80,7 +80,9 @@ internal sealed class WalWindow
         length = (int)Math.Min(length, fileBytes - offset);
         if (file != _file || offset < _start || offset + length > _start + _count)
         {
-            (_file, _start, _count) = (null, offset, (int)Math.Min(Math.Max(length, Bytes), fileBytes - offset));
+            _file = null;
+            _start = offset;
+            _count = (int)Math.Min(Math.Max(length, Bytes), fileBytes - offset);
             if (_buffer.Length < _count)
             {
                 _buffer = LargeArray.Allocate(_count);

@@ -19,6 +19,15 @@ internal readonly record struct WalSegmentHeader(
     public const int Bytes = 64;
 
     private const uint Version = 1;
+    private const int VersionAt = 8;
+    private const int HeaderLengthAt = 12;
+    public const int ClusterAt = 16;
+    public const int NodeAt = 24;
+    private const int SequenceAt = 32;
+    public const int SizeAt = 40;
+    private const int PreviousEndAt = 48;
+    private const int PreviousChainAt = 52;
+    private const int ReservedAt = 56;
     private const int ChecksumAt = 60;
 
     private static ReadOnlySpan<byte> Magic => "KVWAL01\0"u8;
@@ -29,15 +38,15 @@ internal readonly record struct WalSegmentHeader(
     public uint Write(Span<byte> output)
     {
         Magic.CopyTo(output);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[8..], Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[12..], Bytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[16..], ClusterId);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[24..], Node.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[32..], Sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(output[40..], Size);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[48..], PreviousEnd);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[52..], PreviousChain);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[56..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[VersionAt..], Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[HeaderLengthAt..], Bytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[ClusterAt..], ClusterId);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[NodeAt..], Node.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[SequenceAt..], Sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(output[SizeAt..], Size);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[PreviousEndAt..], PreviousEnd);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[PreviousChainAt..], PreviousChain);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[ReservedAt..], 0);
         var checksum = Crc32C.Of(output[..ChecksumAt]);
         BinaryPrimitives.WriteUInt32LittleEndian(output[ChecksumAt..], checksum);
         return checksum;
@@ -59,22 +68,22 @@ internal readonly record struct WalSegmentHeader(
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(input[ChecksumAt..]);
         var computed = Crc32C.Of(input[..ChecksumAt]);
         Check(computed == checksum, file, ChecksumAt, $"header checksum {computed:x8}", $"{checksum:x8}");
-        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
+        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]);
         Require(version == Version, file, $"format version {Version}", $"version {version}");
 
         var header = new WalSegmentHeader(
-            BinaryPrimitives.ReadUInt64LittleEndian(input[16..]),
-            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[24..])),
-            BinaryPrimitives.ReadUInt64LittleEndian(input[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(input[40..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[48..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[52..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(input[ClusterAt..]),
+            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[NodeAt..])),
+            BinaryPrimitives.ReadUInt64LittleEndian(input[SequenceAt..]),
+            BinaryPrimitives.ReadInt64LittleEndian(input[SizeAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[PreviousEndAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[PreviousChainAt..]));
         Require(
             header.ClusterId == options.ClusterId, file,
             $"cluster {options.ClusterId:x}", $"a segment of cluster {header.ClusterId:x}");
         Require(header.Node == options.Node, file, $"node {options.Node}", $"a segment of node {header.Node}");
-        Check(header.Sequence == sequence, file, 32, $"segment {sequence}", $"segment {header.Sequence}");
-        Check(header.Size == fileBytes, file, 40, $"a file of {header.Size} bytes", $"{fileBytes} bytes");
+        Check(header.Sequence == sequence, file, SequenceAt, $"segment {sequence}", $"segment {header.Sequence}");
+        Check(header.Size == fileBytes, file, SizeAt, $"a file of {header.Size} bytes", $"{fileBytes} bytes");
         return header;
     }
 

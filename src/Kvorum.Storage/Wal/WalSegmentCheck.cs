@@ -83,7 +83,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     {
         var written = scan.FindWritten();
         var budget = SearchFactorMax * scan.Segment.Size;
-        for (var offset = scan.End + 8; offset < written; offset += 8)
+        for (var offset = scan.End + WalRecordHeader.Alignment; offset < written; offset += WalRecordHeader.Alignment)
         {
             // Only the record's start must precede the last non-zero byte, since a record may end in zeros.
             if (!scan.TryReadAt(offset, out var record) || record.Horizon <= scan.End)
