@@ -458,7 +458,7 @@ public sealed partial class RaftNode
 
     private void BecomeFollower(Term term, NodeId? leader)
     {
-        Invariant.Holds(term >= _term, "A term never goes back (paper §5.1).");
+        Invariant.Holds(term >= _term, "The term never decreases (paper §5.1).");
 
         if (_lead is { } lead)
         {

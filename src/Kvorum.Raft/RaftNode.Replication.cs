@@ -309,7 +309,7 @@ public sealed partial class RaftNode
 
     private void CutTail(LogIndex from)
     {
-        Invariant.Holds(from > _commit, "A committed entry is never cut (paper §5.4.3).");
+        Invariant.Holds(from > _commit, "A committed entry is never overwritten (paper §5.4.3).");
         _effects.AddEvent(new TailReplaced(from, _log.Last.Index));
         _log.Truncate(from);
         _writes.Truncate(from);
@@ -445,7 +445,7 @@ public sealed partial class RaftNode
         peer.Inflight.OnHeartbeatReply(_now);
         if (reply.ReadRound > peer.ReadRound)
         {
-            Invariant.Holds(reply.ReadRound <= _lastReadRound, "Only rounds that began are confirmed.");
+            Invariant.Holds(reply.ReadRound <= _lastReadRound, "Only a started read round can be confirmed.");
             peer.ReadRound = reply.ReadRound;
             CompleteReadRounds(lead);
         }

@@ -96,7 +96,7 @@ public sealed partial class RaftNode
 
     private void OfferSnapshot(PeerProgress peer)
     {
-        Invariant.Holds(_snapshot is not null, "Only a snapshot cuts the log.");
+        Invariant.Holds(_snapshot is not null, "Truncation needs a snapshot.");
         if (!IsActive(peer))
         {
             peer.IsPaused = true; // The peer is unresponsive. Its next heartbeat reply triggers another attempt.
@@ -271,13 +271,13 @@ public sealed partial class RaftNode
     private void OnSnapshotInstalled(SnapshotInstalled installed)
     {
         var last = installed.Snapshot.LastIncluded;
-        Invariant.Holds(_lead is null, "A leader installs nothing.");
+        Invariant.Holds(_lead is null, "A leader never installs a snapshot.");
         if (_installing != installed.Snapshot)
         {
             return; // This is a duplicate report, caused by a chunk that arrived after the file was complete.
         }
 
-        Invariant.Holds(last.Index >= _handedOut, "A snapshot never takes the state machine back.");
+        Invariant.Holds(last.Index >= _handedOut, "A snapshot never rolls back the state machine.");
         _installing = null;
         _chunksAtHost = 0; // Any pending chunk writes belong to the completed file.
         _snapshot = installed.Snapshot;

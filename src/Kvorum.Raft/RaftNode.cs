@@ -65,9 +65,9 @@ public sealed partial class RaftNode
         _recoveredCommit = recovered.Committed;
         _applied = recovered.Applied;
         _handedOut = recovered.Applied;
-        Invariant.Holds(_log.Start.Index <= _applied, "What the log no longer has, the state machine has.");
+        Invariant.Holds(_log.Start.Index <= _applied, "Every truncated entry must be applied.");
         Invariant.Holds(_applied <= _log.Last.Index, "Only entries of the log are applied.");
-        Invariant.Holds(_log.Start.Index == LogIndex.Zero || _snapshot is not null, "Only a snapshot cuts the log.");
+        Invariant.Holds(_log.Start.Index == LogIndex.Zero || _snapshot is not null, "Truncation needs a snapshot.");
         MakePeers();
         StartElectionTimer();
     }
@@ -411,7 +411,7 @@ public sealed partial class RaftNode
 
     private void OnPersisted(Persisted persisted)
     {
-        Invariant.Holds(persisted.Id <= _lastWrite, "Only writes that were asked for become durable.");
+        Invariant.Holds(persisted.Id <= _lastWrite, "Only a requested write can become durable.");
         _writes.Complete(persisted.Id);
         CountOwnVote(persisted.Id);
         if (_lead is { } lead)
@@ -424,19 +424,19 @@ public sealed partial class RaftNode
 
     private void AssertInvariants((Term Term, LogIndex Commit, LogIndex HandedOut) before)
     {
-        Invariant.Holds(_term >= before.Term, "A term never goes back (paper §5.1).");
+        Invariant.Holds(_term >= before.Term, "The term never decreases (paper §5.1).");
         Invariant.Holds(_commit >= before.Commit, "A commit index never goes back (paper Fig. 2).");
         Invariant.Holds(_handedOut >= before.HandedOut, "Entries are handed out once.");
         Invariant.Holds(_applied <= _handedOut && _handedOut <= _commit, "Only committed entries are applied.");
         Invariant.Holds(_commit <= _log.Last.Index, "The log has every committed entry.");
-        Invariant.Holds(_log.Start.Index <= _commit, "Only committed entries are cut from the log.");
+        Invariant.Holds(_log.Start.Index <= _commit, "Only committed entries are compacted.");
         Invariant.Holds(_writes.Durable <= _log.Last.Index, "Only entries of the log are durable.");
         Invariant.Holds((_role == Role.Leader) == (_lead is not null), "Leader-only state lives as long as the role.");
         if (_lead is { } lead)
         {
             foreach (var peer in lead.Peers)
             {
-                Invariant.Holds(peer.Next > peer.Match, "What is acknowledged is not sent again (paper Fig. 2).");
+                Invariant.Holds(peer.Next > peer.Match, "nextIndex must exceed matchIndex (paper Fig. 2).");
                 Invariant.Holds(peer.Match <= _log.Last.Index, "A follower acknowledges only what the leader has.");
             }
         }

@@ -105,7 +105,7 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
             ((IFileEngine)files.Machine.Engine).SendFiles(checkpoint =>
             {
                 var (last, members) = KvMachine.KeptBy(checkpoint);
-                Invariant.Holds(last.Index >= applied.Index, "What was published before a checkpoint is in it.");
+                Invariant.Holds(last.Index >= applied.Index, "A checkpoint includes all published entries.");
                 writer = files.Snapshots.CreateForFiles(last, EngineSnapshots.MembersOf(members, membership));
                 return bytes =>
                 {
@@ -113,7 +113,7 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
                     writer.Write(bytes);
                 };
             });
-            return writer?.Publish() ?? throw new InvariantException("An engine that sends files shows their state.");
+            return writer?.Publish() ?? throw new InvariantException("SendFiles must pass its checkpoint.");
         }
         finally
         {

@@ -490,7 +490,7 @@ internal sealed class SnapshotWorker(
         // Check first: a full disk is fatal during a flush, whereas this check can be retried.
         files.Machine.Engine.DemandRoomToFlush();
         var durable = files.Machine.Engine.Flush();
-        Invariant.Holds(durable >= lastIncluded.Index, "What was published before a flush is durable after it.");
+        Invariant.Holds(durable >= lastIncluded.Index, "A flush makes all published entries durable.");
         return EngineSnapshots.Publish(files.Snapshots, lastIncluded, membership);
     }
 

@@ -200,7 +200,7 @@ internal sealed class Proposals(
     /// <summary>Fails the batch that <see cref="Next"/> returned, without proposing it.</summary>
     public void RefuseNext(KvorumException reason)
     {
-        Invariant.Holds(_current is not null, "Only a batch that was asked for is refused.");
+        Invariant.Holds(_current is not null, "Only a batch returned by Next can be refused.");
         var batch = _current;
         _held.Remove(batch);
         _current = null;

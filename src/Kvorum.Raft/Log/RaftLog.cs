@@ -60,14 +60,14 @@ internal sealed class RaftLog
     /// <summary>The entry at <paramref name="index"/>, which must be in memory.</summary>
     public ref readonly LogEntry At(LogIndex index)
     {
-        Invariant.Holds(index >= MemoryFirst && index <= Last.Index, "Only entries in memory are looked at.");
+        Invariant.Holds(index >= MemoryFirst && index <= Last.Index, "An accessed entry must be in memory.");
         return ref _blocks[BlockOf(index)][PlaceOf(index)];
     }
 
     /// <summary>The term of the entry at <paramref name="index"/>, which must lie in [start, last].</summary>
     public Term TermOf(LogIndex index)
     {
-        Invariant.Holds(index >= Start.Index && index <= Last.Index, "A term is known from the log's start to its end.");
+        Invariant.Holds(index >= Start.Index && index <= Last.Index, "A term lookup must be within the log.");
         return index == Start.Index ? Start.Term : _runs[RunOf(index)].Term;
     }
 
@@ -105,7 +105,7 @@ internal sealed class RaftLog
     public void Append(in LogEntry entry)
     {
         Invariant.Holds(entry.Index == Last.Index.Next, "Entries follow each other without a gap (paper §5.3).");
-        Invariant.Holds(entry.Term >= Last.Term, "Terms never fall along the log (paper §5.3).");
+        Invariant.Holds(entry.Term >= Last.Term, "Terms never decrease in the log (paper §5.3).");
 
         if (entry.Term != Last.Term || _runs.Count == 0)
         {
@@ -145,7 +145,7 @@ internal sealed class RaftLog
     /// <summary>Removes the entries from <paramref name="from"/> on.</summary>
     public void Truncate(LogIndex from)
     {
-        Invariant.Holds(from > Start.Index && from <= Last.Index, "Only a tail of the log is cut.");
+        Invariant.Holds(from > Start.Index && from <= Last.Index, "A truncation must start within the log.");
         if (from <= MemoryFirst)
         {
             ClearMemory(from);

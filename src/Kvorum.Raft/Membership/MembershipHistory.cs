@@ -45,7 +45,7 @@ internal sealed class MembershipHistory
 
     public void Append(LogIndex index, Membership membership)
     {
-        Invariant.Holds(index > LastIndex, "A membership is appended behind the one before.");
+        Invariant.Holds(index > LastIndex, "Membership indexes must increase.");
         _known.Add((index, membership));
     }
 

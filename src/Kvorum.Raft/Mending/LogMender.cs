@@ -303,11 +303,11 @@ public sealed class LogMender
         foreach (var entry in entries)
         {
             Invariant.Holds(entry.Index == previous.Index.Next, "Entries follow each other (paper §5.3).");
-            Invariant.Holds(entry.Term >= previous.Term, "Terms never fall along the log (paper §5.3).");
+            Invariant.Holds(entry.Term >= previous.Term, "Terms never decrease in the log (paper §5.3).");
             previous = entry.Id;
         }
 
-        Invariant.Holds(previous.Term <= hardState.Term, "A log holds no entry of a term that was not entered.");
+        Invariant.Holds(previous.Term <= hardState.Term, "No entry's term may exceed the current term.");
         return new MendedLog(hardState, start, entries);
     }
 

@@ -49,7 +49,7 @@ internal static class Majority
     /// <summary>Returns the election's result, given how many of the voters granted and refused their vote.</summary>
     public static VoteResult Result(int voters, int granted, int refused)
     {
-        Invariant.Holds(granted + refused <= voters, "A voter answers a campaign once (paper §5.2).");
+        Invariant.Holds(granted + refused <= voters, "Each voter counts once per election (paper §5.2).");
 
         if (granted >= Size(voters))
         {

@@ -8,7 +8,7 @@ internal struct SeededChance(ulong seed)
     /// <summary>A number from <paramref name="min"/> to <paramref name="max"/>, both included.</summary>
     public int Between(int min, int max)
     {
-        Invariant.Holds(min <= max, "A range has its ends in order.");
+        Invariant.Holds(min <= max, "The minimum must not exceed the maximum.");
         return min + (int)(Next() % (ulong)(max - min + 1));
     }
 

@@ -26,7 +26,7 @@ public static partial class MessageCodec
         writer.UInt64(message.To.Value);
         writer.UInt64(message.Term.Value);
         WriteBody(message, ref writer);
-        Invariant.Holds(writer.Written == size, "A message is as long as it was said to be.");
+        Invariant.Holds(writer.Written == size, "A message must have its computed size.");
         output.Advance(size);
     }
 

@@ -141,7 +141,7 @@ internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint
     {
         lock (_gate)
         {
-            Invariant.Holds(!_isRetired, "A segment that left the log is not read again.");
+            Invariant.Holds(!_isRetired, "A retired segment is never read.");
             _leases++;
         }
     }
