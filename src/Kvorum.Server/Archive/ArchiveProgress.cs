@@ -11,6 +11,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
 {
     private const int GapsKeptMax = 10;
 
+    // Indexes into _problems.
+    private const int Shipping = 0;
+    private const int FullBackup = 1;
+    private const int Pruning = 2;
+
     /// <summary>After a deletion is denied, how long other deletions are assumed to be denied too.</summary>
     private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
 
@@ -76,7 +81,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
                 ? status with
                 {
                     LagSeconds = (long)time.GetElapsedTime(_currentAt).TotalSeconds,
-                    Problem = _problems[0] ?? _problems[1] ?? _problems[2],
+                    Problem = _problems[Shipping] ?? _problems[FullBackup] ?? _problems[Pruning],
                     IsPostponed = _isPostponed,
                     OtherWriter = _otherWriter,
                     LostTimeline = _lostTimeline,
@@ -95,8 +100,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         {
             if (isLeader != _isWriting)
             {
-                (_isWriting, _currentAt) = (isLeader, time.GetTimestamp());
-                (_isPostponed, _otherWriter, _lostTimeline) = (false, null, null);
+                _isWriting = isLeader;
+                _currentAt = time.GetTimestamp();
+                _isPostponed = false;
+                _otherWriter = null;
+                _lostTimeline = null;
                 Array.Clear(_problems);
                 Reset(null);
             }
@@ -110,7 +118,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            (_timeline, _isRestorable) = (timeline, false);
+            _timeline = timeline;
+            _isRestorable = false;
             _epoch++;
         }
     }
@@ -128,7 +137,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            (_revision, _newest) = (tip.Revision, _isRestorable ? tip : _newest);
+            _revision = tip.Revision;
+            _newest = _isRestorable ? tip : _newest;
             var at = time.GetTimestamp() - (long)(behind.TotalSeconds * time.TimestampFrequency);
             _currentAt = _isRestorable || _isPostponed ? Math.Max(_currentAt, at) : _currentAt;
         }
@@ -140,7 +150,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         bool isNew;
         lock (_lock)
         {
-            (isNew, _isPostponed) = (isPostponed && !_isPostponed, isPostponed);
+            isNew = isPostponed && !_isPostponed;
+            _isPostponed = isPostponed;
         }
 
         if (isNew)
@@ -156,7 +167,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         lock (_lock)
         {
             var wasBlind = _isUnshared || _accessProblem is not null;
-            (_lostTimeline, _isUnshared, _accessProblem) = (lost, false, null);
+            _lostTimeline = lost;
+            _isUnshared = false;
+            _accessProblem = null;
             _newest = lost is null ? _newest : null;
             return wasBlind;
         }
@@ -183,7 +196,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            (_isUnshared, _accessProblem) = (!isShared, accessProblem);
+            _isUnshared = !isShared;
+            _accessProblem = accessProblem;
         }
     }
 
@@ -192,7 +206,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         bool isFirst;
         lock (_lock)
         {
-            (isFirst, _deleteRefusedAt) = (_deleteRefusedAt is null, time.GetTimestamp());
+            isFirst = _deleteRefusedAt is null;
+            _deleteRefusedAt = time.GetTimestamp();
         }
 
         if (isFirst)
@@ -217,10 +232,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     }
 
     /// <param name="failure">Null after a success.</param>
-    public void OnAttempt(bool isFullBackup, Exception? failure) => Record(isFullBackup ? 1 : 0, failure);
+    public void OnAttempt(bool isFullBackup, Exception? failure) =>
+        Record(isFullBackup ? FullBackup : Shipping, failure);
 
     /// <param name="failure">Null after a success.</param>
-    public void OnPruned(Exception? failure) => Record(2, failure);
+    public void OnPruned(Exception? failure) => Record(Pruning, failure);
 
     private static ArchiveMoment MomentOf(ArchiveFile file) =>
         new(file.Folder.Split('/')[0], file.Revision, DateTimeOffset.FromUnixTimeMilliseconds(file.Time));

@@ -40,7 +40,8 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         Require(
             BinaryPrimitives.ReadUInt64LittleEndian(header[NameOffset..]) == HashOf(name),
             "is foreign: it was written under another name or for another timeline");
-        if (BinaryPrimitives.ReadUInt64LittleEndian(header[KeyIdOffset..]) is var id && id != (key?.Id ?? 0))
+        var id = BinaryPrimitives.ReadUInt64LittleEndian(header[KeyIdOffset..]);
+        if (id != (key?.Id ?? 0))
         {
             var cause = key is null ? "is encrypted: pass its key with --archive-key-file"
                 : id == 0 ? "is not encrypted, but a key was given: omit --archive-key-file if you trust the file"
@@ -134,7 +135,8 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         Require(_checksum == BinaryPrimitives.ReadUInt32LittleEndian(frame[end..]), damaged);
         Require(TryDecrypt(frame[..end]), $"{damaged}: it fails authentication");
         Require(_codec.TryDecode(frame.Slice(BlockHeaderBytes, stored), _block.AsSpan(0, length)), damaged);
-        (_unread, _hasEnded) = (_block.AsMemory(0, length), length == 0);
+        _unread = _block.AsMemory(0, length);
+        _hasEnded = length == 0;
         Require(!_hasEnded || source.Read(frame[..1]) == 0, "is damaged: it has bytes after its end");
         return !_hasEnded;
     }

@@ -24,19 +24,30 @@ internal sealed record ArchiveTarget(
     /// </summary>
     public string OwnMarker => Lineage.MarkerOf(MemberUrl.OwnPeerUrl(Options));
 
-    public string[] MemberMarkers => Node.Status is var status
-        ? [OwnMarker, .. status.Members.Where(member => member.Node != status.Node)
-            .Select(member => Members?.PeerUrlOf(member.Node)).OfType<Uri>().Select(Lineage.MarkerOf)]
-        : [];
+    public string[] MemberMarkers
+    {
+        get
+        {
+            var status = Node.Status;
+            var peerUrls = status.Members.Where(member => member.Node != status.Node)
+                .Select(member => Members?.PeerUrlOf(member.Node)).OfType<Uri>();
+            return [OwnMarker, .. peerUrls.Select(Lineage.MarkerOf)];
+        }
+    }
 
     public KvorumNode Node => CurrentNode();
 
     public long Now => Time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    public IReadOnlyList<ulong> Incarnations => Node.Status is var status
-        ? [.. (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation)
-            .Where(incarnation => incarnation != 0).Distinct()]
-        : [];
+    public IReadOnlyList<ulong> Incarnations
+    {
+        get
+        {
+            var status = Node.Status;
+            var all = (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation);
+            return [.. all.Where(incarnation => incarnation != 0).Distinct()];
+        }
+    }
 
     /// <summary>Prepares a file, for <see cref="IArchiveStore.Put"/>.</summary>
     /// <param name="write">Writes the content after the preamble; returns false to abandon the file.</param>

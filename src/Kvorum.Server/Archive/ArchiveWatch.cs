@@ -40,7 +40,12 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
             : (status is { Role: NodeRole.Follower, Leader: not null }, null);
         if (role != _role)
         {
-            (_role, _lookedAt, _hasLooked, _members, _followed, _misses) = (role, null, false, [], null, 0);
+            _role = role;
+            _lookedAt = null;
+            _hasLooked = false;
+            _members = [];
+            _followed = null;
+            _misses = 0;
             _tips.Clear();
         }
 
@@ -60,7 +65,8 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
     private void Lead(Timeline own, bool isDue, CancellationToken cancel)
     {
         var members = target.MemberMarkers;
-        (_areMembersRecorded, _members) = (_areMembersRecorded && members.SequenceEqual(_members), members);
+        _areMembersRecorded = _areMembersRecorded && members.SequenceEqual(_members);
+        _members = members;
         try
         {
             if (!_areMembersRecorded)
@@ -109,7 +115,8 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         }
         catch (Exception e) when (e is IOException or ArchiveException)
         {
-            (problem, _followed) = (TypedText.Excerpt(e.Message, 500), null);
+            problem = TypedText.Excerpt(e.Message, 500);
+            _followed = null;
         }
         finally
         {
@@ -117,7 +124,8 @@ internal sealed class ArchiveWatch(ArchiveTarget target)
         }
 
         // The first check counts as a miss, because every file looks new then, even in an unused directory.
-        (_misses, _hasLooked) = (_followed is null || !_hasLooked ? _misses + 1 : 0, true);
+        _misses = _followed is null || !_hasLooked ? _misses + 1 : 0;
+        _hasLooked = true;
         if (_misses is 0 or >= MissesMax)
         {
             target.Progress.OnFollowed(isShared: _misses == 0 || problem is not null, problem);

@@ -30,7 +30,8 @@ internal sealed class ArchiveWriter : IDisposable
         RandomNumberGenerator.Fill(header[SaltOffset..ChecksumOffset]);
         _checksum = Crc32C.Of(header[..ChecksumOffset]);
         BinaryPrimitives.WriteUInt32LittleEndian(header[ChecksumOffset..], _checksum);
-        (_sink, _cipher) = (sink, key?.CipherFor(header));
+        _sink = sink;
+        _cipher = key?.CipherFor(header);
         sink(header);
 
         var count = Math.Min(preamble.Incarnations.Count, byte.MaxValue);

@@ -43,7 +43,9 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
     public async Task RunAsync(CancellationToken stop)
     {
         using var abandon = new CancellationTokenSource();
-        var (shipper, backups, cancel) = (new LogShipper(target), new FullBackups(target), abandon.Token);
+        var shipper = new LogShipper(target);
+        var backups = new FullBackups(target);
+        var cancel = abandon.Token;
         var running = Task.WhenAll(
             StartAsync(Job.ArchiveLog, () =>
             {
@@ -78,14 +80,16 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
 
     private void Repeat(Func<TimeSpan> step, bool isFullBackup, CancellationToken stop)
     {
-        var (backoff, backoffMax) = (Tick, isFullBackup ? FullRetryMax : ShipRetryMax);
+        var backoff = Tick;
+        var backoffMax = isFullBackup ? FullRetryMax : ShipRetryMax;
         while (!stop.IsCancellationRequested)
         {
             var epoch = target.Progress.Current.Epoch;
             TimeSpan wait;
             try
             {
-                (wait, backoff) = (step(), Tick);
+                wait = step();
+                backoff = Tick;
                 target.Progress.OnAttempt(isFullBackup, null);
             }
             catch (Exception e) when (!stop.IsCancellationRequested)

@@ -46,7 +46,8 @@ internal sealed record BackupRequest(string Text)
     public static ArchiveFile Send(IReadOnlyList<Timeline> timelines, Action wait, CancellationToken cancel)
     {
         var asked = Choose(timelines, cancel);
-        var (store, known) = (asked.Store, Timeline.All(asked.Store, cancel));
+        var store = asked.Store;
+        var known = Timeline.All(asked.Store, cancel);
         var before = asked.Fulls(cancel);
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{asked.Name} {Guid.NewGuid():N}\n"));
         store.Put(FileName, content, cancel);

@@ -30,7 +30,8 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public void Put(string name, Stream content, CancellationToken cancel) => Attempt(() =>
     {
-        var (path, folder) = (At(name), Path.GetDirectoryName(At(name)) ?? root);
+        var path = At(name);
+        var folder = Path.GetDirectoryName(At(name)) ?? root;
         if (!Directory.Exists(folder))
         {
             RefuseFile();
@@ -111,10 +112,17 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
     }
 
     /// <summary>Whether the directory's owner has opened it to a group on purpose, and not by a umask.</summary>
-    private static bool IsShared(string directory) =>
-        !OperatingSystem.IsWindows() && File.GetUnixFileMode(directory) is var mode
-        && mode.HasFlag(UnixFileMode.GroupWrite)
-        && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
+    private static bool IsShared(string directory)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return false;
+        }
+
+        var mode = File.GetUnixFileMode(directory);
+        return mode.HasFlag(UnixFileMode.GroupWrite)
+            && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
+    }
 
     /// <summary>
     /// Adds permissions that the umask removed. Errors are ignored: some mounts have no file modes, and followers
@@ -124,8 +132,13 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
     {
         try
         {
-            if (!OperatingSystem.IsWindows() && rights != 0 && File.GetUnixFileMode(path) is var mode
-                && !mode.HasFlag(rights))
+            if (OperatingSystem.IsWindows() || rights == 0)
+            {
+                return;
+            }
+
+            var mode = File.GetUnixFileMode(path);
+            if (!mode.HasFlag(rights))
             {
                 File.SetUnixFileMode(path, mode | rights);
             }

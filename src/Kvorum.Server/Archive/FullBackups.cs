@@ -60,7 +60,12 @@ internal sealed class FullBackups(ArchiveTarget target)
             Audit(timeline, epoch, cancel);
         }
 
-        (_isPruneDue, _prunedAt) = prunes ? (true, target.Time.GetTimestamp()) : (_isPruneDue, _prunedAt);
+        if (prunes)
+        {
+            _isPruneDue = true;
+            _prunedAt = target.Time.GetTimestamp();
+        }
+
         var isRestorable = false;
         try
         {
@@ -85,7 +90,8 @@ internal sealed class FullBackups(ArchiveTarget target)
         {
             if (_newest is null || request is not null || IsDue(_newest))
             {
-                (_newest, _isLogLong) = (Take(timeline, cancel), false);
+                _newest = Take(timeline, cancel);
+                _isLogLong = false;
                 target.Progress.OnRestorable(epoch, isRestorable: true);
 
                 // A request that arrived meanwhile gets a backup of its own.
@@ -132,7 +138,8 @@ internal sealed class FullBackups(ArchiveTarget target)
     /// </summary>
     private void Prune(Timeline timeline, bool isRestorable, CancellationToken cancel)
     {
-        var (now, began) = (target.RetentionClock.Read(), target.Time.GetTimestamp());
+        var now = target.RetentionClock.Read();
+        var began = target.Time.GetTimestamp();
         if (!_isPruneDue)
         {
             return;
@@ -173,7 +180,8 @@ internal sealed class FullBackups(ArchiveTarget target)
     /// </summary>
     private bool IsDue(ArchiveFile newest)
     {
-        var (index, age) = (target.Node.Marks.Last.Index, TimeSpan.FromMilliseconds(target.Now - newest.Time));
+        var index = target.Node.Marks.Last.Index;
+        var age = TimeSpan.FromMilliseconds(target.Now - newest.Time);
         return (index >= newest.Last && age >= target.Settings.FullInterval)
             || (index > newest.Last && (_isLogLong || -age >= target.Settings.FullInterval || age.TotalDays <= -1));
     }
@@ -190,7 +198,8 @@ internal sealed class FullBackups(ArchiveTarget target)
         _isLogLong = _newest is not null && survey.Periods[^1].Bytes > Math.Max(LogBytesMin, 5 * _newest.Bytes);
         var spread = survey.Groups * AuditIntervalPerGroup;
         _auditInterval = spread > AuditIntervalMin ? spread : AuditIntervalMin;
-        (_epoch, _auditedAt) = (epoch, target.Time.GetTimestamp());
+        _epoch = epoch;
+        _auditedAt = target.Time.GetTimestamp();
         target.Progress.OnRestorable(epoch, _newest is not null);
     }
 
@@ -199,7 +208,8 @@ internal sealed class FullBackups(ArchiveTarget target)
         // This fails under the CORRUPT alarm, so that corrupt state cannot replace a good backup.
         target.CatchUp(cancel);
         using var capture = target.Node.CaptureAsync(cancel).GetAwaiter().GetResult();
-        var (state, now) = (capture.State, target.Now);
+        var state = capture.State;
+        var now = target.Now;
         var file = new ArchiveFile(
             timeline.FullFolder, ArchiveFileKind.Full, state.AppliedIndex, state.AppliedIndex, state.Revision, now);
         var end = new LogMark(state.AppliedIndex, capture.Term, state.Revision, state.StateHash, now, now, Bytes: 0);

@@ -31,7 +31,8 @@ internal static class Lineage
 
     public static void RecordMembers(ArchiveTarget target, Timeline timeline, CancellationToken cancel)
     {
-        var (recorded, members) = (MembersOf(timeline, cancel), target.MemberMarkers);
+        var recorded = MembersOf(timeline, cancel);
+        var members = target.MemberMarkers;
         foreach (var added in members.Except(recorded))
         {
             timeline.Mark(added, cancel);
@@ -76,7 +77,8 @@ internal static class Lineage
     /// </returns>
     public static Dictionary<string, long> ReplacedBy(Timeline timeline, CancellationToken cancel)
     {
-        var (replaced, unread) = (new Dictionary<string, long>(), new Queue<Timeline>([timeline]));
+        var replaced = new Dictionary<string, long>();
+        var unread = new Queue<Timeline>([timeline]);
         while (unread.TryDequeue(out var next))
         {
             foreach (var marker in next.Markers(cancel))

@@ -52,9 +52,11 @@ internal sealed class LogShipper(ArchiveTarget target)
         {
             // Find the position again. A lost mount looks like an empty archive, and when it returns, recent files seem
             // to be missing.
-            (_term, _tip) = (status.Term, null);
+            _term = status.Term;
+            _tip = null;
             _progress.Reset(null);
-            (_tip, hasWork) = (Resume(cancel), true);
+            _tip = Resume(cancel);
+            hasWork = true;
         }
 
         var hasMore = hasWork && Ship(_tip, target.Node.Marks.After(_tip.Last), cancel);
@@ -148,7 +150,8 @@ internal sealed class LogShipper(ArchiveTarget target)
         ArchiveFile file;
         if (own.Tip is { } found)
         {
-            ((file, _filesInGroup), _writtenAt) = (found, target.Time.GetTimestamp());
+            (file, _filesInGroup) = found;
+            _writtenAt = target.Time.GetTimestamp();
             _progress.OnOpened(lost: null);
         }
         else
@@ -215,15 +218,23 @@ internal sealed class LogShipper(ArchiveTarget target)
     /// </summary>
     private bool IsWrittenElsewhere(Timeline timeline, ArchiveFile tip, CancellationToken cancel)
     {
-        if (Lineage.MembersOf(timeline, cancel) is var members && (members is [] || members.Contains(target.OwnMarker)))
+        var members = Lineage.MembersOf(timeline, cancel);
+        if (members is [] || members.Contains(target.OwnMarker))
         {
             return false;
         }
 
         // One new file may be the former leader's last. Only a running cluster adds a second.
-        return NextTip() is var next && next != tip && NextTip() != next;
+        var first = WaitAndReadTip();
+        if (first == tip)
+        {
+            return false;
+        }
 
-        ArchiveFile? NextTip()
+        var second = WaitAndReadTip();
+        return second != first;
+
+        ArchiveFile? WaitAndReadTip()
         {
             Task.Delay(SilenceMax, target.Time, cancel).GetAwaiter().GetResult();
             return timeline.Tip(cancel)?.File;
@@ -232,16 +243,25 @@ internal sealed class LogShipper(ArchiveTarget target)
 
     private bool Ship(ArchiveFile tip, IEnumerable<LogMark> applied, CancellationToken cancel)
     {
-        var (node, bytes) = (target.Node, 0L);
+        var node = target.Node;
+        var bytes = 0L;
         LogMark[] waiting = [.. applied.TakeWhile(mark => mark.Term <= _term)];
-        LogMark[] marks = [.. waiting.TakeWhile(mark => (bytes += mark.Bytes) - mark.Bytes < SegmentBytes)];
+        var count = 0;
+        while (count < waiting.Length && bytes < SegmentBytes)
+        {
+            bytes += waiting[count].Bytes;
+            count++;
+        }
+
+        var marks = waiting[..count];
         if (marks is not [.., var end])
         {
             return false;
         }
 
         var read = tip.Last;
-        if (Write(Next(tip, ArchiveFileKind.Log, end, end.UntilMilliseconds), end, WriteEntries, cancel))
+        var isWritten = Write(Next(tip, ArchiveFileKind.Log, end, end.UntilMilliseconds), end, WriteEntries, cancel);
+        if (isWritten)
         {
             return waiting.Length > marks.Length;
         }
@@ -281,17 +301,24 @@ internal sealed class LogShipper(ArchiveTarget target)
     {
         var now = target.Now;
         target.CatchUp(cancel);
-        if (target.Node.Marks.Last is var last && last.Index == tip.Last
-            && Write(Next(tip, ArchiveFileKind.Log, last, now), last, _ => true, cancel) && tip.IsHeartbeat
-            && _progress.MayDelete && target.TryDelete(tip.Name, cancel))
+        var last = target.Node.Marks.Last;
+        if (last.Index != tip.Last)
+        {
+            return;
+        }
+
+        var isWritten = Write(Next(tip, ArchiveFileKind.Log, last, now), last, _ => true, cancel);
+        if (isWritten && tip.IsHeartbeat && _progress.MayDelete && target.TryDelete(tip.Name, cancel))
         {
             _filesInGroup--;
         }
     }
 
-    private LogMark LastOwnMark() => target.Node.Marks.Last is var last && last.Term <= _term
-        ? last
-        : throw new NoLeaderException();
+    private LogMark LastOwnMark()
+    {
+        var last = target.Node.Marks.Last;
+        return last.Term <= _term ? last : throw new NoLeaderException();
+    }
 
     private ArchiveFile Next(ArchiveFile tip, ArchiveFileKind kind, LogMark end, long time)
     {
@@ -312,7 +339,8 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         _store.Put(file.Name, content, cancel);
         _filesInGroup = file.Folder == _tip?.Folder ? _filesInGroup + 1 : 1;
-        (_tip, _writtenAt) = (file, target.Time.GetTimestamp());
+        _tip = file;
+        _writtenAt = target.Time.GetTimestamp();
         return true;
     }
 }

@@ -90,12 +90,22 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
 
     private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld)
     {
-        var (fulls, logs, time) = (0, 0, 0L);
+        var fulls = 0;
+        var logs = 0;
+        var time = 0L;
         try
         {
             return Delete(timeline, isOld, file =>
             {
-                _ = file.Kind is ArchiveFileKind.Full ? fulls++ : logs++;
+                if (file.Kind is ArchiveFileKind.Full)
+                {
+                    fulls++;
+                }
+                else
+                {
+                    logs++;
+                }
+
                 time = Math.Max(time, file.Time);
             });
         }

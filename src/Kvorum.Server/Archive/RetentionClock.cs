@@ -21,7 +21,8 @@ internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
     {
         lock (_lock)
         {
-            (_trusted, _trustedAt) = (Math.Min(Expected, fileTime), time.GetTimestamp());
+            _trusted = Math.Min(Expected, fileTime);
+            _trustedAt = time.GetTimestamp();
         }
     }
 
@@ -33,7 +34,8 @@ internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
             var wall = time.GetUtcNow().ToUnixTimeMilliseconds();
             if (Math.Abs(wall - Expected) < JumpMillisecondsMin || time.GetElapsedTime(_trustedAt) >= retention)
             {
-                (_trusted, _trustedAt) = (wall, time.GetTimestamp());
+                _trusted = wall;
+                _trustedAt = time.GetTimestamp();
             }
 
             return Math.Min(wall, Expected);

@@ -114,12 +114,15 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
     public Survey Survey(CancellationToken cancel, bool isRecentOnly = false)
     {
         var fulls = new Queue<ArchiveFile>(isRecentOnly ? Fulls(cancel).TakeLast(1) : Fulls(cancel));
-        var (periods, breaks) = (new List<Period>(), new List<Break>());
-        var (isOpen, groups) = (false, 0);
+        var periods = new List<Period>();
+        var breaks = new List<Break>();
+        var isOpen = false;
+        var groups = 0;
         ArchiveFile? last = null, nextLog = null;
         foreach (var file in LogFrom(fulls.TryPeek(out var first) ? first.Last : 0, cancel))
         {
-            (groups, nextLog) = (file.Folder == nextLog?.Folder ? groups : groups + 1, file);
+            groups = file.Folder == nextLog?.Folder ? groups : groups + 1;
+            nextLog = file;
 
             // A gap has no entries, so a full backup must be at its end to continue after it.
             var from = file.Kind is ArchiveFileKind.Gap ? file.Last : file.After;

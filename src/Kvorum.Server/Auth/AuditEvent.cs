@@ -59,13 +59,27 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
     {
         switch (command)
         {
-            case Put put: WriteRange(json, put.Key, default); break;
-            case Append append: WriteRange(json, append.Key, default); break;
-            case DeleteRange delete: WriteRange(json, delete.Key, delete.RangeEnd); break;
-            case LeaseGrant grant: WriteText(json, "lease", $"{grant.Id:x}"); break;
-            case LeaseRevoke revoke: WriteText(json, "lease", $"{revoke.Id:x}"); break;
-            case Compact compact: json.WriteNumber("revision", compact.Revision); break;
-            case SetQuota set: WriteQuota(json, set.Quota); break;
+            case Put put:
+                WriteRange(json, put.Key, default);
+                break;
+            case Append append:
+                WriteRange(json, append.Key, default);
+                break;
+            case DeleteRange delete:
+                WriteRange(json, delete.Key, delete.RangeEnd);
+                break;
+            case LeaseGrant grant:
+                WriteText(json, "lease", $"{grant.Id:x}");
+                break;
+            case LeaseRevoke revoke:
+                WriteText(json, "lease", $"{revoke.Id:x}");
+                break;
+            case Compact compact:
+                json.WriteNumber("revision", compact.Revision);
+                break;
+            case SetQuota set:
+                WriteQuota(json, set.Quota);
+                break;
             case AuthChange change:
                 WriteText(json, "target", change.User);
                 WriteText(json, "role", change.Role);

@@ -121,8 +121,14 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         lock (_lock)
         {
             var bytesMax = happened.IsRefusal ? QueuedBytesMaxForRefusals : QueuedBytesMaxForOthers;
-            if (_queued.WrittenCount + line.Length > bytesMax
-                || (happened.IsRefusal && ++_refusals > RefusalsPerIntervalMax))
+            var fits = _queued.WrittenCount + line.Length <= bytesMax;
+            if (fits && happened.IsRefusal)
+            {
+                _refusals++;
+                fits = _refusals <= RefusalsPerIntervalMax;
+            }
+
+            if (!fits)
             {
                 _dropped++;
                 return;
@@ -162,21 +168,28 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         TaskCompletionSource? flushed;
         lock (_lock)
         {
-            (flushed, _flushed) = (_flushed, null);
+            flushed = _flushed;
+            _flushed = null;
             if (isWritable && _dropped > 0)
             {
                 var count = new AuditEvent(null, null, "audit", "dropped", $"{_dropped}").ToLine(time.GetUtcNow());
                 _queued.Write(count.Span);
-                (_pendingBytes, _dropped) = (_pendingBytes + count.Length, 0);
+                _pendingBytes += count.Length;
+                _dropped = 0;
             }
 
             if (isWritable && _queued.WrittenCount > 0)
             {
-                (_unwritten, _queued) = (_queued, new());
+                _unwritten = _queued;
+                _queued = new();
             }
         }
 
-        _ = isWritable && TryWriteBatch();
+        if (isWritable)
+        {
+            _ = TryWriteBatch();
+        }
+
         flushed?.SetResult();
     }
 

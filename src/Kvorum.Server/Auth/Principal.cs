@@ -52,9 +52,11 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
     }
 
     /// <summary>Claims the right to extend the token's lifetime. It succeeds for one caller per interval.</summary>
-    public bool TryBeginExtension(long now, long interval) =>
-        Volatile.Read(ref _extendAfter) is var after && now >= after
-        && Interlocked.CompareExchange(ref _extendAfter, now + interval, after) == after;
+    public bool TryBeginExtension(long now, long interval)
+    {
+        var after = Volatile.Read(ref _extendAfter);
+        return now >= after && Interlocked.CompareExchange(ref _extendAfter, now + interval, after) == after;
+    }
 
     private sealed record Resolution(AuthState? State, AuthUser? User, long ExpiresAt, bool IsRevoked);
 }

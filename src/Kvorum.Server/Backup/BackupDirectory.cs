@@ -20,10 +20,15 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
 
     private BackupOwners Owners => new(settings.Directory, _prefix);
 
-    private IEnumerable<string> Incarnations => context.Status is var status
-        ? (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation)
-            .Where(incarnation => incarnation != 0).Distinct().Select(incarnation => $"{incarnation:x16}")
-        : [];
+    private IEnumerable<string> Incarnations
+    {
+        get
+        {
+            var status = context.Status;
+            return (status.Incarnations ?? []).Select(member => member.Incarnation).Prepend(status.Incarnation)
+                .Where(incarnation => incarnation != 0).Distinct().Select(incarnation => $"{incarnation:x16}");
+        }
+    }
 
     /// <summary>
     /// Lists this node's backups, newest first. They are ordered by revision, because the clock may have been wrong.
@@ -104,7 +109,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     private void ProtectDataDisk(long remainingBytes)
     {
         var options = context.Options;
-        var (data, backups) = (DiskSpace.Of(options.DataPath), DiskSpace.Of(settings.Directory));
+        var data = DiskSpace.Of(options.DataPath);
+        var backups = DiskSpace.Of(settings.Directory);
         var free = backups.FreeBytes;
 
         // Volumes of one pool have different device ids, but report the same size or the same free space.

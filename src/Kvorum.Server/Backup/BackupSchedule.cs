@@ -72,7 +72,9 @@ internal sealed class BackupSchedule(
             if (UntilDue == TimeSpan.Zero)
             {
                 await BackUpAsync(stop).ConfigureAwait(false);
-                (_problem, _backoff, _isPostponed) = (null, RetryMin, false);
+                _problem = null;
+                _backoff = RetryMin;
+                _isPostponed = false;
             }
 
             return UntilDue;
@@ -84,7 +86,8 @@ internal sealed class BackupSchedule(
                 logger.BackupPostponed();
             }
 
-            (_problem, _isPostponed) = (null, true);
+            _problem = null;
+            _isPostponed = true;
             return Min(RetryMin, settings.Interval);
         }
         catch (Exception e) when (!stop.IsCancellationRequested)
@@ -99,7 +102,8 @@ internal sealed class BackupSchedule(
 
             // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because an attempt may copy
             // the whole store.
-            (_problem, _backoff) = (problem, e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax));
+            _problem = problem;
+            _backoff = e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax);
             return Min(_backoff, settings.Interval);
         }
     }
@@ -117,7 +121,8 @@ internal sealed class BackupSchedule(
         _worker.ThrowIfStalled();
 
         // This read fails without a quorum or under the CORRUPT alarm: such state must not displace a good backup.
-        var (node, started) = (context.Gate.ForServer(), time.GetUtcNow());
+        var node = context.Gate.ForServer();
+        var started = time.GetUtcNow();
         await node.ReadAsync(AnyKey, Consistency.Linearizable, context.Gate.Timeout, stop).ConfigureAwait(false);
 
         var memoryBytes = SnapshotService.MemoryBytesOf(context);

@@ -42,7 +42,8 @@ internal static class EventStream
                 quiet = events.Count > 0 ? TimeSpan.Zero : quiet + DashboardLimits.FlushInterval;
                 if (quiet > DashboardLimits.QuietMax)
                 {
-                    (events, quiet) = ([EventText.Alive], TimeSpan.Zero);
+                    events = [EventText.Alive];
+                    quiet = TimeSpan.Zero;
                 }
 
                 await WriteAsync(http, events, context, end.Token).ConfigureAwait(false);

@@ -35,7 +35,10 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
         if (metrics != _metrics)
         {
             // The node was reopened, so its counters have restarted.
-            (_metrics, _writes, _reads, _syncs) = (metrics, null, null, null);
+            _metrics = metrics;
+            _writes = null;
+            _reads = null;
+            _syncs = null;
         }
 
         json.WriteNumber("writes"u8, Volatile.Read(ref metrics.ProposalsAccepted));
@@ -95,6 +98,7 @@ internal sealed class Figures(ServerContext context, StatusSources sources)
             json.WriteNumber("cpu"u8, Math.Round((processor - _processor) / passed, 3));
         }
 
-        (_processor, _at) = (processor, now);
+        _processor = processor;
+        _at = now;
     }
 }

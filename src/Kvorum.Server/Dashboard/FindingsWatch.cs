@@ -21,7 +21,8 @@ internal sealed class FindingsWatch(ServerContext context, Func<NodeReport> ownR
         var now = context.Time.GetTimestamp();
         var seconds = context.Time.GetElapsedTime(_lookedAt, now).TotalSeconds;
         var checkup = Checkup.Of(_before, looks, MembersJson.ReportOf(context.Members), seconds);
-        (_before, _lookedAt) = (looks, now);
+        _before = looks;
+        _lookedAt = now;
         var findings = Diagnosis.Of(checkup);
         JsonArray items = findings.Count > 0
             ? new([.. findings.Select(finding => ToJson(LevelOf(finding.Severity), finding))])

@@ -61,7 +61,8 @@ internal sealed class LastContact(string name)
         var time = (long)note.GetProperty("t"u8).GetDouble();
         if (note.GetProperty("event"u8).ValueEquals(PeerContacts.Regained))
         {
-            (_heardAt, _disconnectedAt) = (0, 0);
+            _heardAt = 0;
+            _disconnectedAt = 0;
         }
         else if (note.TryGetProperty("silent"u8, out var silent))
         {

@@ -58,7 +58,8 @@ internal sealed class NodeFollower : IAsyncDisposable
         while (!stop.IsCancellationRequested)
         {
             var why = await ReadAsync(Url, stop).ConfigureAwait(false);
-            if (_isUp is not true && MemberRoot.Of(_context.Members, node) is var root && root != Url)
+            var root = _isUp is true ? Url : MemberRoot.Of(_context.Members, node);
+            if (root != Url)
             {
                 why = await ReadAsync(root, stop).ConfigureAwait(false);
             }

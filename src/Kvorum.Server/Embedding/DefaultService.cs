@@ -19,8 +19,11 @@ internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<
     private readonly ServiceDescriptor _service;
     private IDisposable? _subscription;
 
-    private DefaultService(IServiceCollection services, ServiceDescriptor service) =>
-        (_services, _service) = (new(services), service);
+    private DefaultService(IServiceCollection services, ServiceDescriptor service)
+    {
+        _services = new(services);
+        _service = service;
+    }
 
     public static void Add(IHostApplicationBuilder builder, ServiceDescriptor service)
     {

@@ -101,7 +101,8 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
 
         string[] OwnersOf(string file)
         {
-            var (name, id) = (Path.GetFileName(file), $"-{Cluster:x16}-");
+            var name = Path.GetFileName(file);
+            var id = $"-{Cluster:x16}-";
             var prefix = name[..(name.LastIndexOf(id, StringComparison.Ordinal) + id.Length)];
             return new BackupOwners(directory, prefix).Of(name) ?? [];
         }

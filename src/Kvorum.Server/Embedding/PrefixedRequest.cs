@@ -14,7 +14,9 @@ internal static class PrefixedRequest
     {
         var request = http.Request;
         var feature = http.Features.GetRequiredFeature<IHttpRequestFeature>();
-        var (pathBase, path, rawTarget) = (request.PathBase, request.Path, feature.RawTarget);
+        var pathBase = request.PathBase;
+        var path = request.Path;
+        var rawTarget = feature.RawTarget;
         if (!path.StartsWithSegments(prefix, out var matched, out var rest)
             || Below(rawTarget, pathBase.Add(matched).ToUriComponent()) is not { } target)
         {

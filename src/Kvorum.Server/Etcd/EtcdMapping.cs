@@ -243,7 +243,8 @@ internal static class EtcdMapping
     private static Compare ToCompare(V3.Compare compare)
     {
         CheckKey(compare.Key);
-        var (comparison, target) = ((CompareOperator)compare.Result, (CompareTarget)compare.Target);
+        var comparison = (CompareOperator)compare.Result;
+        var target = (CompareTarget)compare.Target;
         if (comparison > CompareOperator.NotEqual || target > CompareTarget.Lease)
         {
             throw new ArgumentException(

@@ -44,7 +44,8 @@ internal sealed class IdleConsumers(ServerContext context)
     /// <returns>An action that ends the wait. It must be called even if the consumer was woken.</returns>
     public Action Join(GrpcCall call, QueueKeys keys, StreamWatcher consumer, ChannelWriter<object> work)
     {
-        var (name, own) = ((call.Caller.User?.Name, keys.Items), consumer.Watcher);
+        var name = (call.Caller.User?.Name, keys.Items);
+        var own = consumer.Watcher;
         var from = own.Options.StartRevision > 0 ? own.Options.StartRevision : own.MadeAtRevision + 1;
         while (true)
         {

@@ -15,7 +15,8 @@ internal sealed class KeyChanges : IDisposable
 
     public KeyChanges(ClientRequest call, WatchOptions options)
     {
-        (_call, _need) = (call, Need.Read(options.Key, options.RangeEnd));
+        _call = call;
+        _need = Need.Read(options.Key, options.RangeEnd);
         _watcher = call.Watch(options, _ => _ready.Release());
         _authChanges = call.Caller.OnAuthChanged(() => _ready.Release());
     }

@@ -27,7 +27,8 @@ internal sealed class KvService(EtcdNode node)
         var ttlSeconds = TtlSecondsOf(call);
         if (ttlSeconds > 0)
         {
-            (request.Lease, request.IgnoreLease) = (0, false);
+            request.Lease = 0;
+            request.IgnoreLease = false;
         }
 
         var put = EtcdMapping.ToPut(request);

@@ -66,7 +66,8 @@ internal static class RangeEncoding
         }
 
         bytes[0] = tag;
-        var (count, rest) = (1, (ulong)number);
+        var count = 1;
+        var rest = (ulong)number;
         for (; rest >= 0x80; rest >>= 7)
         {
             bytes[count++] = (byte)(rest | 0x80);

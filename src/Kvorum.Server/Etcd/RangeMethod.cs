@@ -30,7 +30,8 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
         {
             var view = await call.OpenViewAsync(query, consistency).ConfigureAwait(false);
             using var reader = new RangeReader(query, view, call.OpenView, node.Context.Time);
-            var (sender, header) = (new RangeSender(http, call, counters, query, reader), node.Header(reader.Revision));
+            var sender = new RangeSender(http, call, counters, query, reader);
+            var header = node.Header(reader.Revision);
             await (isStream ? sender.SendChunksAsync(header) : sender.SendWholeAsync(header)).ConfigureAwait(false);
             return;
         }

@@ -20,7 +20,10 @@ internal sealed class RangeReader : IDisposable
     /// <param name="view">Disposed with the reader.</param>
     public RangeReader(RangeQuery query, IEngineView view, Func<IEngineView> openView, TimeProvider time)
     {
-        (_openView, _held, _time, Revision) = (openView, view, time, view.Revision);
+        _openView = openView;
+        _held = view;
+        _time = time;
+        Revision = view.Revision;
         _atRevision = query.AtRevision > 0 ? query.AtRevision : Revision;
         Start = new RangeCursor(query, _atRevision);
     }

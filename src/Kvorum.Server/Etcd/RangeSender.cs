@@ -278,7 +278,9 @@ internal sealed class RangeSender(
                 || (EndsAtLargeValue && LargestRowBytes > ServerLimits.SliceBytes));
             if (!IsFull)
             {
-                (Rows, Bytes, LargestRowBytes) = (Rows + 1, Bytes + bytes, Math.Max(LargestRowBytes, bytes));
+                Rows++;
+                Bytes += bytes;
+                LargestRowBytes = Math.Max(LargestRowBytes, bytes);
             }
 
             return !IsFull;
@@ -301,7 +303,8 @@ internal sealed class RangeSender(
 
             var length = isKeysOnly ? 0 : row.ValueLength;
             LargeValue = RangeEncoding.Write(output, row, length);
-            (RowsLeft, Bytes) = (RowsLeft - 1, Bytes + RangeEncoding.SizeOf(row, length) - LargeValue.Length);
+            RowsLeft--;
+            Bytes += RangeEncoding.SizeOf(row, length) - LargeValue.Length;
             return true;
         }
     }
@@ -319,7 +322,8 @@ internal sealed class RangeSender(
                 return false;
             }
 
-            var (header, value) = (row.Header, isKeysOnly ? [] : row.CopyValue());
+            var header = row.Header;
+            var value = isKeysOnly ? [] : row.CopyValue();
             Rows.Add(EtcdMapping.ToPb(new KeyValue(
                 row.Key.ToArray(), value, header.CreateRevision, header.Mod.Main, header.Version, header.Lease)));
             _bytes += row.Key.Length + value.Length + MemoryCosts.RowBytes;

@@ -101,7 +101,9 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         foreach (var id in _batch)
         {
             // The whole batch arrived before this proposal, so one entry serves every request for a lease.
-            renewals.Add(proposed[id] = proposed.GetValueOrDefault(id) ?? call.ProposeAsync(new LeaseRenew(id)));
+            var proposal = proposed.GetValueOrDefault(id) ?? call.ProposeAsync(new LeaseRenew(id));
+            proposed[id] = proposal;
+            renewals.Add(proposal);
             if (renewals[^1].IsFaulted)
             {
                 break;

@@ -15,7 +15,8 @@ internal sealed class SharedEvent
 
     public SharedEvent(KeyEvent change, KeyValue? previous)
     {
-        (Change, Previous) = (change, previous);
+        Change = change;
+        Previous = previous;
         PreviousBytes = previous is null ? 0 : previous.Key.Length + previous.Value.Length + MemoryCosts.RowBytes;
         var message = ToMessage();
         MessageBytes = message.CalculateSize();

@@ -176,7 +176,8 @@ internal sealed class WatchStream : IDisposable
         while (await _work.Reader.WaitToReadAsync(cancel).ConfigureAwait(false))
         {
             _isBetweenTurns = false;
-            var done = _servedWatchers = 0;
+            _servedWatchers = 0;
+            var done = 0;
             for (; done < WatchStreamLimits.WorkPerTurnMax && _work.Reader.TryRead(out var item); done++)
             {
                 await DoAsync(item, cancel).ConfigureAwait(false);
@@ -247,7 +248,8 @@ internal sealed class WatchStream : IDisposable
             case V3.WatchRequest.RequestUnionOneofCase.ProgressRequest:
                 // As in etcd, the response covers the writes that this node has already acknowledged.
                 _toldRevision = _isProgressAsked ? _toldRevision : Math.Max(_toldRevision, _node.Revision);
-                (_isProgressAsked, _progressDelay) = (true, WatchStreamLimits.ProgressDelayMin);
+                _isProgressAsked = true;
+                _progressDelay = WatchStreamLimits.ProgressDelayMin;
                 break;
             default:
                 break; // As in etcd, unknown requests are ignored.
@@ -492,7 +494,8 @@ internal sealed class WatchStream : IDisposable
 
         watcher.Revision = Math.Max(watcher.Revision, events[count - 1].Revision);
         _toldRevision = Math.Max(_toldRevision, watcher.Revision);
-        (watcher.ToldAt, watcher.ToldRevision) = (_node.Context.Time.GetTimestamp(), events[count - 1].Revision);
+        watcher.ToldAt = _node.Context.Time.GetTimestamp();
+        watcher.ToldRevision = events[count - 1].Revision;
         _responses.AddPrepared(watcher);
         _servedWatchers++;
         return 0;
@@ -517,7 +520,8 @@ internal sealed class WatchStream : IDisposable
         if (!_isAuthMarkQueued
             && (revision != _checkedAuthRevision || _call.Caller.Check(new Need(Access.User)) is not Refusal.None))
         {
-            (_isAuthMarkQueued, _checkedAuthRevision) = (true, revision);
+            _isAuthMarkQueued = true;
+            _checkedAuthRevision = revision;
             _work.Writer.TryWrite(AuthMark);
         }
     }
@@ -608,7 +612,8 @@ internal sealed class WatchStream : IDisposable
                 && !watcher.StartsAfter(watcher.Watcher.CurrentRevision))
             {
                 watcher.Revision = Math.Max(watcher.Revision, watcher.Watcher.CurrentRevision);
-                (watcher.ToldAt, watcher.ToldRevision) = (time.GetTimestamp(), watcher.Revision);
+                watcher.ToldAt = time.GetTimestamp();
+                watcher.ToldRevision = watcher.Revision;
                 _toldRevision = Math.Max(_toldRevision, watcher.Revision);
                 _responses.Add(new V3.WatchResponse { Header = _node.Header(watcher.Revision), WatchId = watcher.Id });
             }

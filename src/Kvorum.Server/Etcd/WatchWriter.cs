@@ -39,7 +39,9 @@ internal sealed class WatchWriter(
     {
         var batch = _batch ??= [];
         var readBefore = watcher.WantsPrevious ? _readBefore ??= call.ReadBefore : null;
-        var (bytes, previousBytes, isReserved) = (0L, 0L, true);
+        var bytes = 0L;
+        var previousBytes = 0L;
+        var isReserved = true;
         var bytesMax = call.Memory.Budget.ReservationBytesMax;
         for (var i = 0; i < events.Count && bytes <= bytesMax; i++)
         {
@@ -71,13 +73,15 @@ internal sealed class WatchWriter(
     public void AddPrepared(StreamWatcher watcher)
     {
         var events = CollectionsMarshal.AsSpan(_batch);
-        var (first, bytes) = (0, 0);
+        var first = 0;
+        var bytes = 0;
         for (var i = 0; watcher.IsFragmented && i < events.Length; i++)
         {
             if (bytes > 0 && bytes + events[i].MessageBytes > WatchStreamLimits.FragmentBytesMax)
             {
                 AddEvents(watcher, events[first..i], isFragment: true);
-                (first, bytes) = (i, 0);
+                first = i;
+                bytes = 0;
             }
 
             bytes += events[i].MessageBytes;
@@ -90,7 +94,9 @@ internal sealed class WatchWriter(
     public async ValueTask FlushAsync(CancellationToken cancel)
     {
         call.Memory.Response.Shrink(_unflushedBytes);
-        (_unflushedBytes, _header, _batch) = (0, default, null);
+        _unflushedBytes = 0;
+        _header = default;
+        _batch = null;
         await responses.FlushAsync(cancel).ConfigureAwait(false);
         call.Memory.ReleaseResponse();
     }
@@ -101,7 +107,8 @@ internal sealed class WatchWriter(
     /// </summary>
     private long CostOf(SharedEvent next)
     {
-        var (own, previous) = ((long)next.Change.Bytes, next.PreviousBytes);
+        var own = (long)next.Change.Bytes;
+        var previous = next.PreviousBytes;
         return call.IsJson ? Json.JsonPipe.StreamCopies * (own + previous) : (2 * own) + previous;
     }
 
@@ -144,7 +151,8 @@ internal sealed class WatchWriter(
 
         var first = isFragment ? 3 : 2;
         var fields = new ReadOnlyMemory<byte>[first + events.Length];
-        (fields[0], fields[1]) = (_header.Field, watcher.IdField);
+        fields[0] = _header.Field;
+        fields[1] = watcher.IdField;
         if (isFragment)
         {
             fields[2] = FragmentField;

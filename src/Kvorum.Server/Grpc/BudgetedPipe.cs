@@ -25,7 +25,8 @@ internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
 
         Call.Memory.RequireResponse(_bytes * copies);
         Counters?.CountSent(_bytes);
-        (_messages, _bytes) = (null, 0);
+        _messages = null;
+        _bytes = 0;
         using var deadline = Call.Memory.BeginSending();
         await SendAsync(messages, deadline, cancel).ConfigureAwait(false);
         Call.Memory.ReleaseResponse();

@@ -151,11 +151,13 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     private TRequest Parse<TRequest>(MessageParser<TRequest> parser, in ReadOnlySequence<byte> message)
         where TRequest : class, IMessage<TRequest>
     {
-        if (message.Length > Call.Limits.Fields
-            && parser.ParseFrom(ByteString.Empty) is var empty
-            && FieldCount.Of(message, empty.Descriptor) > Call.Limits.Fields)
+        if (message.Length > Call.Limits.Fields)
         {
-            throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
+            var empty = parser.ParseFrom(ByteString.Empty);
+            if (FieldCount.Of(message, empty.Descriptor) > Call.Limits.Fields)
+            {
+                throw empty is Protocol.Etcd.TxnRequest ? EtcdErrors.TooManyOperations() : EtcdErrors.RequestTooLarge();
+            }
         }
 
         LargeArray.KeepHeadroom(message.Length);

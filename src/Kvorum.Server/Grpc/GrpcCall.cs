@@ -25,7 +25,8 @@ internal sealed class GrpcCall : ClientRequest
         MemoryUse use = MemoryUse.Requests)
         : base(context.Gate, http, isJson ? FrontEnd.Json : FrontEnd.Grpc, use, timeout)
     {
-        (_context, IsJson) = (context, isJson);
+        _context = context;
+        IsJson = isJson;
         if (draining is not { } stopping)
         {
             return;

@@ -155,7 +155,8 @@ internal sealed class GrpcHost
         // The Go client treats nearly every unary call as a write, even a login.
         if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
         {
-            (response.Headers[KvorumMetadata.Reason], detail) = (detail, EtcdErrors.RetryWriteText);
+            response.Headers[KvorumMetadata.Reason] = detail;
+            detail = EtcdErrors.RetryWriteText;
         }
 
         // etcd's clients match the exact message, so the cause goes in a separate header.

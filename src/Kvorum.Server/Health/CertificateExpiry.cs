@@ -17,7 +17,8 @@ internal static class CertificateExpiry
 
     public static IEnumerable<Finding> Of(LiveCredentials port, string node, DateTimeOffset now)
     {
-        var (credentials, flags) = (port.Now, port.Flags);
+        var credentials = port.Now;
+        var flags = port.Flags;
         var replace = port.Files.IsSelfSigned
             ? "Restart the node, which then creates a new one."
             : "Replace the file; the node reloads it automatically.";

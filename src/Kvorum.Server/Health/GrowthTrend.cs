@@ -45,7 +45,8 @@ internal sealed class GrowthTrend
                 _lows.RemoveRange(0, Math.Max(0, _lows.Count - Periods - 2));
             }
 
-            (_period, _lows[^1]) = (period, Math.Min(_lows[^1], used));
+            _period = period;
+            _lows[^1] = Math.Min(_lows[^1], used);
             var rise = _lows.Count > Periods + 1 ? Enumerable.Range(0, Periods).Min(i => _lows[i + 1] - _lows[i]) : 0;
             return rise > 0
                 ? new Forecast((long)((double)Math.Max(0, room) / rise * periodSeconds), Periods * periodSeconds)

@@ -50,7 +50,8 @@ internal sealed partial class SelfCheck(
     private void Check()
     {
         var own = StatusRoutes.OwnReport(context, sources, _forecasts);
-        var (window, sample) = (_window, Sample.Of(context, own));
+        var window = _window;
+        var sample = Sample.Of(context, own);
         _window = [.. window.TakeLast(_windowSamples - 1), sample];
         _forecasts = Forecast(sample, own);
         Log(Report(window, sample, own).Problems);
@@ -88,7 +89,8 @@ internal sealed partial class SelfCheck(
     private SelfReport Forecast(Sample sample, NodeReport own)
     {
         var second = (long)context.Time.GetElapsedTime(_startedAt).TotalSeconds;
-        var (used, transient) = (own.KeptBytes, sample.Status.WalBytes + own.StoreBytes - own.KeptBytes);
+        var used = own.KeptBytes;
+        var transient = sample.Status.WalBytes + own.StoreBytes - own.KeptBytes;
         var disk = own.DiskFreeBytes is { } free ? _disk.Add(second, -(free + transient), free) : null;
         return new SelfReport(
             [],

@@ -65,7 +65,8 @@ internal static class SettingFindings
             return null;
         }
 
-        var (slowest, fastest) = (clocks[0], clocks[^1]);
+        var slowest = clocks[0];
+        var fastest = clocks[^1];
         var apart = fastest.Offset - slowest.Offset;
         var error = fastest.Error + slowest.Error;
         return apart - error <= ClocksApartMax

@@ -32,7 +32,8 @@ public sealed partial class KvorumServer : IAsyncDisposable
         _watch = watch;
         _tls = tls;
         _logger = loggers.CreateLogger<KvorumServer>();
-        (Sources, SelfCheck) = (sources, selfCheck);
+        Sources = sources;
+        SelfCheck = selfCheck;
         var pages = new OpenPages(context, () => StatusRoutes.OwnReport(context, sources, selfCheck.Report()));
         Routes = new RouteTable(context, sources, selfCheck.Report, pages);
         InProcess = new InProcessListener(context, BuildRoutes, loggers);

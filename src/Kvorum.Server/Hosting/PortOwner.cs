@@ -191,7 +191,8 @@ public static class PortOwner
             {
                 foreach (var descriptor in Directory.EnumerateFiles($"{process}/fd"))
                 {
-                    if (++looked > LinesMax)
+                    looked++;
+                    if (looked > LinesMax)
                     {
                         return null;
                     }

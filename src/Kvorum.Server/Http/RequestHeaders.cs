@@ -18,7 +18,8 @@ internal static class RequestHeaders
     /// </summary>
     public static bool PrefersHtml(HttpRequest request)
     {
-        var (page, json) = (0.0, 0.0);
+        var page = 0.0;
+        var json = 0.0;
         if (MediaTypeHeaderValue.TryParseList(request.Headers.Accept, out var accepted))
         {
             foreach (var one in accepted)

@@ -100,7 +100,8 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
         if (_length >= ServerLimits.SliceBytes / 2)
         {
             (_full ??= []).Add(_bytes.AsSpan(0, _length).ToArray());
-            (_fullBytes, _length) = (_fullBytes + _length, 0);
+            _fullBytes += _length;
+            _length = 0;
         }
 
         if (_bytes.Length - _length < sizeHint)

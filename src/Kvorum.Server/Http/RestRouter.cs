@@ -95,7 +95,8 @@ internal sealed class RestRouter
                 return true;
             }
 
-            var (templateEnd, pathEnd) = (template.IndexOf('/'), path.IndexOf('/'));
+            var templateEnd = template.IndexOf('/');
+            var pathEnd = path.IndexOf('/');
             var expected = templateEnd < 0 ? template : template[..templateEnd];
             var found = pathEnd < 0 ? path : path[..pathEnd];
             return (expected is ['{', ..] ? !found.IsEmpty : found.SequenceEqual(expected))

@@ -22,14 +22,20 @@ internal static class RealPath
 
             parent = Resolve(parent);
             var entry = new FileInfo(Path.Combine(parent, Path.GetFileName(full)));
-            return Path.Exists(entry.FullName) && entry.LinkTarget is { } target && links++ < LinksMax
-                ? Resolve(Path.GetFullPath(target, parent))
-                : entry.FullName;
+            if (Path.Exists(entry.FullName) && entry.LinkTarget is { } target && links < LinksMax)
+            {
+                links++;
+                return Resolve(Path.GetFullPath(target, parent));
+            }
+
+            return entry.FullName;
         }
     }
 
     /// <summary>Whether a path is the directory, or below it.</summary>
-    public static bool IsWithin(string path, string directory) =>
-        Path.GetRelativePath(Of(directory), Of(path)) is var relative && !Path.IsPathRooted(relative)
-        && relative.Split(Path.DirectorySeparatorChar)[0] != "..";
+    public static bool IsWithin(string path, string directory)
+    {
+        var relative = Path.GetRelativePath(Of(directory), Of(path));
+        return !Path.IsPathRooted(relative) && relative.Split(Path.DirectorySeparatorChar)[0] != "..";
+    }
 }

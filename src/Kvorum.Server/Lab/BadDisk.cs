@@ -60,9 +60,11 @@ internal sealed class BadDisk
         var begun = _time.GetTimestamp();
         lock (_changed)
         {
-            while (_delay - _time.GetElapsedTime(begun) is var left && left > TimeSpan.Zero)
+            var left = _delay - _time.GetElapsedTime(begun);
+            while (left > TimeSpan.Zero)
             {
                 Monitor.Wait(_changed, left);
+                left = _delay - _time.GetElapsedTime(begun);
             }
 
             if (_fault is null || _hasFailed)

@@ -66,7 +66,8 @@ internal sealed record Fault
 
         if (Kind == FaultKind.Partition)
         {
-            var (one, other) = (GroupOf(from), GroupOf(to));
+            var one = GroupOf(from);
+            var other = GroupOf(to);
             return one >= 0 && other >= 0 && one != other;
         }
 

@@ -180,7 +180,13 @@ internal sealed class FaultBook : IDisposable
         }
 
         var tooMany = ordered.Count(fault => fault.HasEnded) - LabLimits.EndedMax;
-        Volatile.Write(ref _all, [.. ordered.Where(fault => !fault.HasEnded || tooMany-- <= 0)]);
+        var kept = ordered.ToList();
+        for (; tooMany > 0; tooMany--)
+        {
+            kept.RemoveAt(kept.FindIndex(fault => fault.HasEnded));
+        }
+
+        Volatile.Write(ref _all, [.. kept]);
         Volatile.Write(ref _changes, _changes + 1);
         _lastNumber = Math.Max(_lastNumber, All.Max(NumberOf));
         SetExpiry();

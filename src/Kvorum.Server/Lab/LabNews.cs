@@ -52,7 +52,8 @@ internal sealed class LabNews : IDisposable
     {
         Miss(except?.Where(name => name != _lab.Name) ?? []);
         var missed = Missed();
-        var (changes, body) = (_lab.Faults.Changes, _lab.Book());
+        var changes = _lab.Faults.Changes;
+        var body = _lab.Book();
 
         // Use a short timeout for nodes that did not respond before.
         var brief = max < LabLimits.AskMax ? max : LabLimits.AskMax;
@@ -104,7 +105,8 @@ internal sealed class LabNews : IDisposable
 
         try
         {
-            var (changes, body) = (_lab.Faults.Changes, _lab.Book());
+            var changes = _lab.Faults.Changes;
+            var body = _lab.Book();
             await Task.WhenAll(missed.Select(name => TellAsync(name, changes, body, LabLimits.TellMax)))
                 .ConfigureAwait(false);
         }

@@ -133,7 +133,8 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private async Task PostNodeAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        var (name, action) = (target.NameAt(2, "Node"), target.SegmentAt(3));
+        var name = target.NameAt(2, "Node");
+        var action = target.SegmentAt(3);
         if (!lab.Names.Contains(name))
         {
             throw new ProblemException(
@@ -144,9 +145,15 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         using var document = await BodyOfAsync(http).ConfigureAwait(false);
         switch (action)
         {
-            case "stop": await BreakNodeAsync(http, name, FaultKind.Stop, document).ConfigureAwait(false); break;
-            case "pause": await BreakNodeAsync(http, name, FaultKind.Pause, document).ConfigureAwait(false); break;
-            case "kill": await BreakNodeAsync(http, name, FaultKind.Kill, document).ConfigureAwait(false); break;
+            case "stop":
+                await BreakNodeAsync(http, name, FaultKind.Stop, document).ConfigureAwait(false);
+                break;
+            case "pause":
+                await BreakNodeAsync(http, name, FaultKind.Pause, document).ConfigureAwait(false);
+                break;
+            case "kill":
+                await BreakNodeAsync(http, name, FaultKind.Kill, document).ConfigureAwait(false);
+                break;
             case "campaign" or "candidate":
                 await CampaignAsync(http, name, action == "candidate", target).ConfigureAwait(false);
                 break;

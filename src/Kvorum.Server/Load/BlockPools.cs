@@ -35,7 +35,8 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     public BlockPools(long pooledBytesMax, Action grown)
     {
         _stockBytesLeft = _responseBytesLeft = Math.Min(pooledBytesMax / 2, StockBytesMax);
-        (_bytesLeft, _grown) = (pooledBytesMax - _stockBytesLeft, grown);
+        _bytesLeft = pooledBytesMax - _stockBytesLeft;
+        _grown = grown;
     }
 
     /// <summary>The bytes rented as small blocks, whose number has no fixed limit.</summary>

@@ -50,7 +50,8 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
         }
 
         releaseUnused();
-        (_collectedBytes, _lentBytes) = (measure().Bytes, lentBytes);
+        _collectedBytes = measure().Bytes;
+        _lentBytes = lentBytes;
         return Math.Max(0, _collectedBytes - (threshold / 6 * 5));
     }
 

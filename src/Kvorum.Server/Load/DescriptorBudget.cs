@@ -87,7 +87,8 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
             if (_limit < int.MaxValue)
             {
                 var number = (int)socket.DangerousGetHandle();
-                (_accepted[number], _highest) = ((socket, isPeer), Math.Max(_highest, number));
+                _accepted[number] = (socket, isPeer);
+                _highest = Math.Max(_highest, number);
             }
 
             if (Free <= Spare)
@@ -102,7 +103,9 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
     private void Count()
     {
         var before = _highest;
-        (_limit, _others, _highest) = (limit() ?? int.MaxValue, 0, 0);
+        _limit = limit() ?? int.MaxValue;
+        _others = 0;
+        _highest = 0;
         for (var number = 0; _limit < int.MaxValue && number <= Math.Max(before, _highest) + GapMax; number++)
         {
             if (_accepted.TryGetValue(number, out var connection) && !connection.Socket.IsClosed)
@@ -114,7 +117,8 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
             _accepted.Remove(number);
             if (isOpen(number))
             {
-                (_others, _highest) = (_others + 1, number);
+                _others++;
+                _highest = number;
             }
         }
     }

@@ -34,7 +34,10 @@ internal sealed class MemoryBudget
     {
         BytesMax = Math.Max(bytesMax, responseBytesMax ?? 0);
         _responseBytesMax = responseBytesMax ?? bytesMax / 4 * 3;
-        (WaitMax, Tenants, Shortages, Time) = (waitMax, tenants, shortages, time);
+        WaitMax = waitMax;
+        Tenants = tenants;
+        Shortages = shortages;
+        Time = time;
         var fixedBytes = BytesMax + RequestBytesMin + ReserveBytes;
         _size = new Size(fixedBytes, fixedBytes, BufferBytes: 0);
     }
@@ -110,7 +113,8 @@ internal sealed class MemoryBudget
     /// <param name="bufferBytes">The web server's buffers that no reservation covers.</param>
     public void Resize(long spareBytes, long freeBytes, long bufferBytes)
     {
-        var (former, bytesMin) = (_size, BytesMax / 4 * 3);
+        var former = _size;
+        var bytesMin = BytesMax / 4 * 3;
         _size = new Size(Math.Max(bytesMin, spareBytes), Math.Max(bytesMin, freeBytes), bufferBytes);
         former.Replaced.TrySetResult();
         Grant();
@@ -185,11 +189,13 @@ internal sealed class MemoryBudget
 
         Shortages.CountWait(LoadResource.Connections, tenant.Name);
         var start = Time.GetTimestamp();
-        while (_size is var size && AwaitsHistory && waitMax - Time.GetElapsedTime(start) is { Ticks: > 0 } left)
+        var size = _size; // Read before the check, so that a resize in between ends the wait.
+        while (AwaitsHistory && waitMax - Time.GetElapsedTime(start) is { Ticks: > 0 } left)
         {
             await size.Replaced.Task.WaitAsync(left, Time, cancel)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancel.ThrowIfCancellationRequested();
+            size = _size;
         }
 
         return !AwaitsHistory;
@@ -225,7 +231,9 @@ internal sealed class MemoryBudget
     /// <summary>Whether a user may draw on the reserve of a full pool.</summary>
     public bool MayUseReserve(Pool pool, Tenant tenant)
     {
-        var (rank, held, used) = (tenant.Rank, tenant.BytesOf(pool), BytesOf(pool));
+        var rank = tenant.Rank;
+        var held = tenant.BytesOf(pool);
+        var used = BytesOf(pool);
         if (IsRootsReserve(pool, tenant))
         {
             return true;
@@ -296,7 +304,8 @@ internal sealed class MemoryBudget
         }
 
         // Large payloads have lower limits: more at once would not be faster, and small requests need space too.
-        var (total, limit) = (BytesOf(use.Pool()) + bytes, LimitOf(use.Pool()));
+        var total = BytesOf(use.Pool()) + bytes;
+        var limit = LimitOf(use.Pool());
         return use switch
         {
             MemoryUse.Bodies => total <= limit - ReserveBytes && usedBytes + bytes <= BytesMax / 2,

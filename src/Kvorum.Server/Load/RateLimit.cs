@@ -10,7 +10,8 @@ internal sealed class RateLimit(TimeProvider time)
     /// <returns>How long to wait for the token; null if that exceeds the maximum, and nothing was taken.</returns>
     public TimeSpan? TryTake(long perSecond, TimeSpan waitMax)
     {
-        var (now, second) = (time.GetTimestamp(), time.TimestampFrequency);
+        var now = time.GetTimestamp();
+        var second = time.TimestampFrequency;
         while (perSecond > 0)
         {
             var before = Volatile.Read(ref _fullAt);

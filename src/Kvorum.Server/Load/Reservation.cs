@@ -95,7 +95,8 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
         }
 
         Shrink(held);
-        (_use, Bytes) = (use, bytes);
+        _use = use;
+        Bytes = bytes;
         return true;
     }
 
@@ -104,7 +105,8 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
         lock (_lock)
         {
             Shrink(0);
-            (_use, Bytes) = (largeUse, bytes);
+            _use = largeUse;
+            Bytes = bytes;
             Shrink(_isClosed ? 0 : bytes);
         }
     }

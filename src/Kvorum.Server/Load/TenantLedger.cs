@@ -19,7 +19,8 @@ internal sealed class TenantLedger
 
     public TenantLedger(Func<AuthState> auth, TimeProvider time)
     {
-        (_auth, _time) = (auth, time);
+        _auth = auth;
+        _time = time;
         _sampledAt = (time.GetTimestamp(), time.GetTimestamp());
         Anonymous = new Tenant("", () => auth().IsEnabled ? Rank.Anonymous : Rank.Unranked, time);
         Members = new Tenant("", () => Rank.Root, time);
@@ -56,7 +57,8 @@ internal sealed class TenantLedger
     /// </summary>
     public long MostHeldOf(Pool pool, long usedBytes)
     {
-        var (most, others) = (0L, usedBytes);
+        var most = 0L;
+        var others = usedBytes;
         foreach (var (_, user) in _users)
         {
             most = Math.Max(most, user.BytesOf(pool));

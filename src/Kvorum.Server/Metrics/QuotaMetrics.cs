@@ -26,7 +26,7 @@ internal static class QuotaMetrics
             .OrderByDescending(series => (series.Used ?? 0) / Math.Max(1, series.Max)).ToList();
         var room = CharactersMax;
         var shown = all.Select(series => (Series: series, Label: LabelOf(series.Quota)))
-            .TakeWhile(one => (room -= 2 * (SampleCharacters + one.Label.Length)) >= 0)
+            .TakeWhile(one => TryReserve(one.Label.Length))
             .ToLookup(one => one.Series.Quota is PrefixQuota ? "prefix" : "user");
 
         Family("prefix", "kvorum_quota_prefix_limit", "The limit of a prefix, in bytes or keys.", one => one.Max);
@@ -36,6 +36,12 @@ internal static class QuotaMetrics
         page.Gauge(
             "kvorum_quota_limits_omitted", "Limits left out, the least used, to keep this page small.",
             all.Count - shown.Sum(kind => kind.Count()));
+
+        bool TryReserve(int labelLength)
+        {
+            room -= 2 * (SampleCharacters + labelLength); // One sample for the limit, and one for the use.
+            return room >= 0;
+        }
 
         void Family(string kind, string name, string help, Func<Series, double?> valueOf)
         {

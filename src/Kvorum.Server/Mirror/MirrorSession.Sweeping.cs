@@ -66,7 +66,8 @@ internal sealed partial class MirrorSession
                 _removed += removed.Value;
                 if (_cursor is "0")
                 {
-                    (_sweep, _from) = (Sweep.Compare, [0]);
+                    _sweep = Sweep.Compare;
+                    _from = [0];
                 }
 
                 return true;
@@ -78,8 +79,11 @@ internal sealed partial class MirrorSession
     private void BeginComparing()
     {
         _answers = _board.Asked;
-        (_compared, _repaired, _removed) = (0, 0, 0);
-        (_sweep, _cursor) = (Sweep.Foreign, "0");
+        _compared = 0;
+        _repaired = 0;
+        _removed = 0;
+        _sweep = Sweep.Foreign;
+        _cursor = "0";
     }
 
     private async Task<bool> SweepStoreAsync(CancellationToken cancel)

@@ -401,10 +401,16 @@ internal sealed partial class MirrorSession
     /// Returns the node's status if the mirror has reached a new log index; otherwise null. The status reads its
     /// revision after its index, so a mirror at that revision also covers the index.
     /// </summary>
-    private NodeStatus? NewIndex() =>
-        _isWhole && _kvorum.Status is var status && status.StateHashIndex > _notedIndex && status.Revision <= _revision
-            ? status
-            : null;
+    private NodeStatus? NewIndex()
+    {
+        if (!_isWhole)
+        {
+            return null;
+        }
+
+        var status = _kvorum.Status;
+        return status.StateHashIndex > _notedIndex && status.Revision <= _revision ? status : null;
+    }
 
     private bool IsFenced(RespValue session) =>
         _fence is null ? session.IsNull : !session.IsNull && session.Bytes.Span.SequenceEqual(_fence);

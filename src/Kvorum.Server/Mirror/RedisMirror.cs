@@ -56,7 +56,9 @@ internal sealed class RedisMirror(
 
     private async Task RunOnceAsync(CancellationToken stop)
     {
-        var (before, began, mustFill) = (Board.Current, time.GetTimestamp(), _mustFill);
+        var before = Board.Current;
+        var began = time.GetTimestamp();
+        var mustFill = _mustFill;
         try
         {
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, nodeStreamsEnd());

@@ -35,11 +35,13 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
                 return false;
             }
 
-            (_pictureRevision, _pictureBytes) = (revision, bytes);
+            _pictureRevision = revision;
+            _pictureBytes = bytes;
         }
 
         var now = BytesOf(newest, _pictureBytes, cancel);
-        (_countedRevision, _countedAt) = (newest, time.GetTimestamp());
+        _countedRevision = newest;
+        _countedAt = time.GetTimestamp();
         _pause = PauseFactor * time.GetElapsedTime(began, _countedAt);
         return now <= _pictureBytes;
     }
@@ -62,7 +64,8 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
 
             var counter = new Counter { Bytes = bytes };
             view.Scan(KeyRange.From(from), revision, ref counter);
-            (bytes, from) = (counter.Bytes, counter.Next);
+            bytes = counter.Bytes;
+            from = counter.Next;
         }
 
         return bytes;
@@ -78,7 +81,8 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
 
         public bool Visit(in Row row)
         {
-            if (_lookedAt++ == MirrorLimits.PageLookedAtMax)
+            _lookedAt++;
+            if (_lookedAt > MirrorLimits.PageLookedAtMax)
             {
                 Next = row.Key.ToArray();
                 return false;

@@ -22,7 +22,9 @@ internal sealed class ClientConnection : ConnectionContext
     {
         _inner = inner;
         _socket = inner.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
-        (Transport, LocalEndPoint, RemoteEndPoint) = (inner.Transport, inner.LocalEndPoint, inner.RemoteEndPoint);
+        Transport = inner.Transport;
+        LocalEndPoint = inner.LocalEndPoint;
+        RemoteEndPoint = inner.RemoteEndPoint;
         ConnectionId = $"{inner.RemoteEndPoint} {inner.ConnectionId}";
         ConnectionClosed = closed;
     }

@@ -28,7 +28,9 @@ internal sealed class PeerConnection
     public PeerConnection(Socket socket)
     {
         socket.SendTimeout = (int)PeerLimits.HandshakeTimeout.TotalMilliseconds;
-        (Socket, LocalEndPoint, RemoteEndPoint) = (socket, socket.LocalEndPoint, socket.RemoteEndPoint);
+        Socket = socket;
+        LocalEndPoint = socket.LocalEndPoint;
+        RemoteEndPoint = socket.RemoteEndPoint;
         Output = PipeWriter.Create(new BlockingStream(this));
         Transport = this;
         Features.Set<IConnectionSocketFeature>(this);
@@ -112,8 +114,15 @@ internal sealed class PeerConnection
         using var loan = new ThreadLoan(StartReader);
         try
         {
-            while (writer.GetSpan(BufferBytes / 4) is var buffer && Socket.Receive(buffer) is > 0 and var count)
+            while (true)
             {
+                var buffer = writer.GetSpan(BufferBytes / 4);
+                var count = Socket.Receive(buffer);
+                if (count <= 0)
+                {
+                    break;
+                }
+
                 var hasMore = count == buffer.Length;
                 writer.Advance(count);
                 if (writer.FlushAsync().AsTask().GetAwaiter().GetResult().IsCompleted)

@@ -62,7 +62,7 @@ internal static class PeerHttp
         HeardSpeaker? heard = null;
         try
         {
-            await ConnectAsync(url, credentials, speaker => (heard = speaker) is null, cancel).ConfigureAwait(false);
+            await ConnectAsync(url, credentials, RememberAndReject, cancel).ConfigureAwait(false);
         }
         catch (PeerHttpException)
         {
@@ -70,6 +70,12 @@ internal static class PeerHttp
         }
 
         return heard;
+
+        bool RememberAndReject(HeardSpeaker speaker)
+        {
+            heard = speaker;
+            return false;
+        }
     }
 
     private static async Task ShakeHandsAsync(

@@ -265,7 +265,8 @@ internal sealed partial class PeerLink
         var backOff = PeerLimits.BackOffMin;
         while (!stop.IsCancellationRequested)
         {
-            var (peer, wasAsked) = (_peer, _wasAsked);
+            var peer = _peer;
+            var wasAsked = _wasAsked;
             var outgoing = await ConnectAsync(peer, gate, stop).ConfigureAwait(false);
             _cannotDial = outgoing is null && wasAsked && _wasAsked;
             if (outgoing is not null)
@@ -312,7 +313,9 @@ internal sealed partial class PeerLink
         {
             var speaker = _transport.SpeakerTo(gate, peer.Node);
             var (socket, stream, _, heard) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
-            (_isRefusedAsStranger, _hasConnected, _dialledProcess) = (false, true, heard.Process);
+            _isRefusedAsStranger = false;
+            _hasConnected = true;
+            _dialledProcess = heard.Process;
             _failedDials = 0;
             if (url == peer.PeerUrl)
             {
@@ -352,7 +355,8 @@ internal sealed partial class PeerLink
             }
         }
 
-        (_failedDials, _failedUrl) = (_failedDials + 1, url == peer.PeerUrl ? url : _failedUrl);
+        _failedDials++;
+        _failedUrl = url == peer.PeerUrl ? url : _failedUrl;
         return null;
     }
 
@@ -410,7 +414,9 @@ internal sealed partial class PeerLink
                 return; // A newer connection has replaced this one.
             }
 
-            (_isHeard, _wasAsked, _cannotDial) = (isHeard, false, false);
+            _isHeard = isHeard;
+            _wasAsked = false;
+            _cannotDial = false;
             _incoming = isHeard ? incoming : null;
             SetUp(_outgoing is not null && _isHeard, gate);
         }

@@ -31,10 +31,12 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 
     public async Task RunAsync(JobRunner jobs, CancellationToken stop)
     {
-        var (seen, proposal) = (AuthState.Empty, Task.CompletedTask);
+        var seen = AuthState.Empty;
+        var proposal = Task.CompletedTask;
         while (!stop.IsCancellationRequested)
         {
-            if (gate.Auth is var state && state != seen)
+            var state = gate.Auth;
+            if (state != seen)
             {
                 seen = state;
                 if (state.IsEnabled)

@@ -32,8 +32,12 @@ internal sealed class Caller : IDisposable
         RequestGate gate, IRequestDeadline deadline, Credentials credentials, FrontEnd frontEnd, string method,
         IPAddress? address)
     {
-        (_gate, _deadline, _credentials) = (gate, deadline, credentials);
-        (_frontEnd, _method, Address) = (frontEnd, method, address);
+        _gate = gate;
+        _deadline = deadline;
+        _credentials = credentials;
+        _frontEnd = frontEnd;
+        _method = method;
+        Address = address;
         Audit = gate.Audit is { } log ? new RequestAudit(log, gate.AuditsWrites, this) : null;
     }
 
@@ -91,7 +95,13 @@ internal sealed class Caller : IDisposable
 
             return _revoked.Token;
 
-            void Recheck() => _ = Check(new Need(Rule)) is Refusal.None ? null : _revoked.CancelAsync();
+            void Recheck()
+            {
+                if (Check(new Need(Rule)) is not Refusal.None)
+                {
+                    _ = _revoked.CancelAsync();
+                }
+            }
         }
     }
 
@@ -109,7 +119,8 @@ internal sealed class Caller : IDisposable
     /// <exception cref="CallerRefusedException">The caller does not satisfy the rule.</exception>
     public ValueTask AuthorizeAsync(Access rule, string action)
     {
-        (Rule, _action) = (rule, action);
+        Rule = rule;
+        _action = action;
         return rule is Access.Open ? default : RequireAsync(new Need(rule));
     }
 
@@ -160,7 +171,8 @@ internal sealed class Caller : IDisposable
     public async Task LearnRulesAsync()
     {
         await CatchUpOrAsync(() => new AuthUnknownException()).ConfigureAwait(false);
-        (_hasCaughtUp, _loggedAuth) = (true, null);
+        _hasCaughtUp = true;
+        _loggedAuth = null;
     }
 
     /// <summary>

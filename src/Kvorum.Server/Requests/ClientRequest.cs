@@ -21,7 +21,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <param name="timeout">The client's timeout for the whole request. It can only shorten the server's.</param>
     public ClientRequest(RequestGate gate, HttpContext http, FrontEnd frontEnd, MemoryUse use, TimeSpan? timeout = null)
     {
-        (_gate, Http) = (gate, http);
+        _gate = gate;
+        Http = http;
         _timing = new RequestTiming(gate, timeout, isTimed: use is MemoryUse.Requests);
         var credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
         Caller = new Caller(gate, this, credentials, frontEnd, http.Request.Method, http.Connection.RemoteIpAddress);
@@ -84,7 +85,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             await ReserveResponseAsync(command, copies).ConfigureAwait(false);
         }
 
-        var (identity, audit) = (Caller.Principal?.Identity, Caller.Audit);
+        var identity = Caller.Principal?.Identity;
+        var audit = Caller.Audit;
         var auditBytes = audit?.Reserve(command) ?? 0;
         CommandResult result;
         try

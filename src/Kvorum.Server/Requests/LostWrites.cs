@@ -56,7 +56,8 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
             e is OutcomeUnknownException or OperationCanceledException && time.GetElapsedTime(startedAt) >= waitMin)
         {
             // Unapplied entries in this node's log indicate a stall, rather than a loss on the way to the leader.
-            if (status() is var now && (now.AppliedIndex >= now.LastLogIndex || now.AppliedIndex > start.LastLogIndex))
+            var now = status();
+            if (now.AppliedIndex >= now.LastLogIndex || now.AppliedIndex > start.LastLogIndex)
             {
                 Add(start.Term, bytes, startedAt);
             }

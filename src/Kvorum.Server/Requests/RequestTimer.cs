@@ -28,7 +28,9 @@ internal sealed class RequestTimer(Recording recording)
         var second = arrivedAt / Time.TimestampFrequency;
         if (second > _second)
         {
-            (_second, _started) = (second, 0); // A race here only lets a few more writes be timed.
+            // A race here only lets a few more writes be timed.
+            _second = second;
+            _started = 0;
         }
 
         return _started < PerSecondMax && Interlocked.Increment(ref _started) <= PerSecondMax
@@ -39,7 +41,8 @@ internal sealed class RequestTimer(Recording recording)
     /// <summary>Records a sampled write's timing, once its response has been written.</summary>
     public void End(long arrivedAt, ProposalTimeline timeline)
     {
-        var (now, stride) = (Time.GetTimestamp(), recording.TimingStride);
+        var now = Time.GetTimestamp();
+        var stride = recording.TimingStride;
         if (timeline.AppliedAt == 0 || timeline.PlacedAt == 0 || stride == 0 || timeline.Index % stride != 0)
         {
             return;

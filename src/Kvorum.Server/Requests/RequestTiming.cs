@@ -23,7 +23,9 @@ internal struct RequestTiming
     /// <param name="isTimed">False for streams and calls that wait by design, which are never reported as slow.</param>
     public RequestTiming(RequestGate gate, TimeSpan? timeout, bool isTimed)
     {
-        (_gate, _timeout, _isTimed) = (gate, timeout, isTimed);
+        _gate = gate;
+        _timeout = timeout;
+        _isTimed = isTimed;
         _startedAt = timeout is null ? Environment.TickCount64 : gate.Budget.Time.GetTimestamp();
         _arrivedAt = isTimed ? gate.Timer.Arrive() : 0;
     }
@@ -50,7 +52,9 @@ internal struct RequestTiming
         var elapsed = Elapsed;
         if (_isTimed && _enteredAfter is null)
         {
-            (_enteredAfter, _firstKey, _workBefore) = (elapsed, key, _gate.SlowRequests.Work);
+            _enteredAfter = elapsed;
+            _firstKey = key;
+            _workBefore = _gate.SlowRequests.Work;
         }
 
         return RemainingAfter(elapsed);

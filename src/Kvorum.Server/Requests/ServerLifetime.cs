@@ -9,7 +9,9 @@ internal sealed class ServerLifetime : IDisposable
 
     public ServerLifetime(TimeProvider time)
     {
-        (_time, StartedAt, Draining) = (time, time.GetUtcNow(), _draining.Token);
+        _time = time;
+        StartedAt = time.GetUtcNow();
+        Draining = _draining.Token;
         _nodeStreams = CancellationTokenSource.CreateLinkedTokenSource(Draining);
         NodeStreamsEnd = _nodeStreams.Token;
     }

@@ -50,7 +50,8 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
             return;
         }
 
-        var (now, before) = (Work, request.WorkBefore);
+        var now = Work;
+        var before = request.WorkBefore;
         var key = Encoding.UTF8.GetString(request.Key.Span[..Math.Min(request.Key.Length, KeyBytesMax)]);
         logger.SlowRequest(
             request.Action, JsonEncodedText.Encode(key).Value, request.Address?.ToString() ?? "a local caller",
@@ -68,10 +69,12 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
         {
             if (_lines == 0 || time.GetElapsedTime(_secondBeganAt) >= TimeSpan.FromSeconds(1))
             {
-                (_secondBeganAt, _lines) = (time.GetTimestamp(), 0);
+                _secondBeganAt = time.GetTimestamp();
+                _lines = 0;
             }
 
-            var isTaken = ++_lines <= LinesPerSecondMax;
+            _lines++;
+            var isTaken = _lines <= LinesPerSecondMax;
             omitted = _omitted;
             _omitted = isTaken ? 0 : _omitted + 1;
             return isTaken;

@@ -43,7 +43,8 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
             var revision = query.AtRevision > 0 ? query.AtRevision : found.Revision;
 
             // This node now has the revision, so the remaining reads can be local.
-            (query, consistency) = (query with { AtRevision = revision }, Consistency.Local);
+            query = query with { AtRevision = revision };
+            consistency = Consistency.Local;
             byte[]? folder = null;
             foreach (var row in found.Rows)
             {

@@ -53,7 +53,8 @@ internal static class KeyRoutes
     private static async Task PutAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.KeyEncoding | QueryFields.Ttl);
-        var (key, request) = (KeyOf(target, options), ClientRequest.Of(http));
+        var key = KeyOf(target, options);
+        var request = ClientRequest.Of(http);
         var session = RequestHeaders.Session(http);
         var condition = RequestHeaders.Condition(http, key);
         var value = await RequestBody.ReadAsync(http, MemoryCosts.BodyCopies).ConfigureAwait(false);

@@ -75,7 +75,8 @@ internal static class ListRoute
             json.WriteStartObject();
             json.WriteNumber("revision"u8, revision);
             json.WriteStartArray("items"u8);
-            var (bytes, written) = (0L, 0);
+            var bytes = 0L;
+            var written = 0;
             while (written < items.Count && HasRoom(http, json, bytes))
             {
                 var item = items[written++];
@@ -118,7 +119,8 @@ internal static class ListRoute
     private static async ValueTask<int> AddItemAsync(
         HttpContext http, Utf8JsonWriter json, KeyValue row, int rowsLeft, QueryOptions options)
     {
-        var (memory, rowBytes) = (RequestMemory.Of(http), row.Key.Length + row.Value.Length);
+        var memory = RequestMemory.Of(http);
+        var rowBytes = row.Key.Length + row.Value.Length;
         var heldBytes = json.BytesCommitted + json.BytesPending + rowBytes;
 
         // The writer asks for memory in steps, and base64 or escapes make a row longer.

@@ -21,7 +21,8 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 
     private async Task GetLocksAsync(HttpContext http, RequestTarget target)
     {
-        var (request, (prefix, from, limit)) = (ClientRequest.Of(http), Parse(target));
+        var request = ClientRequest.Of(http);
+        var (prefix, from, limit) = Parse(target);
         var listing = await RunAsync(request, () => new LockScan(prefix, from, limit, currentMarks(), time))
             .ConfigureAwait(false);
         Contender[] contenders = [.. listing.Items.SelectMany(one => one.Contenders)];
@@ -38,7 +39,8 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 
     private async Task GetQueuesAsync(HttpContext http, RequestTarget target)
     {
-        var (request, (prefix, from, limit)) = (ClientRequest.Of(http), Parse(target));
+        var request = ClientRequest.Of(http);
+        var (prefix, from, limit) = Parse(target);
         var listing = await RunAsync(request, () => new QueueScan(prefix, from, limit, currentMarks(), time))
             .ConfigureAwait(false);
         await JsonResponse.SendAsync(http, listing).ConfigureAwait(false);

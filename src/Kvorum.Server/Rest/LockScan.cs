@@ -56,7 +56,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             ?? (shown.Exists(one => one.Value is not null) ? "election" : "lock");
         var contenders = shown.Select((one, position) =>
         {
-            var (place, asked) = (places[position], TimeOf(places[position].Token));
+            var place = places[position];
+            var asked = TimeOf(places[position].Token);
             var limit = Math.Max(1, (one.Claim ?? claims.FirstOrDefault())?.Holders ?? 1);
             var holds = !isPartial && places.Take(position).Count(place.WaitsFor) < limit;
             var state = isPartial ? "unknown" : holds ? "holds" : "waits";
@@ -78,10 +79,13 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     {
         try
         {
-            return row.ValueLength <= ClaimBytesMax && row.Value.StartsWith("""{"kvorum":"""u8)
-                && ServerJson.Read<ClientClaim>(row.Value) is var claim && Kinds.Contains(claim.Kvorum)
-                    ? claim
-                    : null;
+            if (row.ValueLength > ClaimBytesMax || !row.Value.StartsWith("""{"kvorum":"""u8))
+            {
+                return null;
+            }
+
+            var claim = ServerJson.Read<ClientClaim>(row.Value);
+            return Kinds.Contains(claim.Kvorum) ? claim : null;
         }
         catch (JsonException)
         {
@@ -97,7 +101,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     private (List<Place> Oldest, int Count) PlacesAt(
         IEngineView view, byte[] folder, long revision, int keptMax, Func<Place, bool> matches)
     {
-        var (newestFirst, count) = (new PriorityQueue<Place, (long, int)>(), 0);
+        var newestFirst = new PriorityQueue<Place, (long, int)>();
+        var count = 0;
         Visit(view, folder, revision, (in row) =>
         {
             if (NameLengthOf(row) != folder.Length - 1)
@@ -109,7 +114,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             var place = new Place(id, row.Header.Lease, row.Header.CreateRevision);
             if (matches(place))
             {
-                newestFirst.Enqueue(place, (-place.Token, -++count));
+                count++;
+                newestFirst.Enqueue(place, (-place.Token, -count));
                 if (count > keptMax)
                 {
                     newestFirst.Dequeue();
@@ -152,7 +158,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             return TimeOf(view.Revision, isExact: false);
         }
 
-        var (began, start) = (Time.GetTimestamp(), Math.Max(holder.Token, view.CompactedRevision));
+        var began = Time.GetTimestamp();
+        var start = Math.Max(holder.Token, view.CompactedRevision);
         var (before, count) = PlacesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
         long[] deletions =
         [

@@ -40,7 +40,8 @@ internal sealed class MigrationRoutes(ServerContext context)
 
     private Task RespondAsync(HttpContext http)
     {
-        var (migration, status) = (ClientRequest.Of(http).Migration, context.Status);
+        var migration = ClientRequest.Of(http).Migration;
+        var status = context.Status;
         var phase = JsonNamingPolicy.CamelCase.ConvertName(migration?.Phase.ToString() ?? "none");
         return JsonResponse.SendAsync(http, new MigrationReport(
             status.ClusterId, context.Gate.Revision, status.CompactedRevision, phase, migration?.Revision,

@@ -63,15 +63,18 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// </summary>
     public void Step(IEngineView view, TenantSight sight, int rowsMax)
     {
-        var (start, rowsEnd) = (Next ?? [], Rows + rowsMax);
+        var start = Next ?? [];
+        var rowsEnd = Rows + rowsMax;
         byte[]? folder = null;
         Next = null;
         var visitor = new Visitor((in row) =>
         {
             var length = NameLengthOf(row);
-            folder = length >= 0 && !IsDescribed(row.Key[..(length + 1)])
-                && row.Key[..(length + 1)].ToArray() is var found && sight.HasPrefix(found) ? found : null;
-            Next = ++Rows > rowsEnd || folder is not null ? row.Key.ToArray() : null;
+            var isNewName = length >= 0 && !IsDescribed(row.Key[..(length + 1)]);
+            var found = isNewName ? row.Key[..(length + 1)].ToArray() : null;
+            folder = found is not null && sight.HasPrefix(found) ? found : null;
+            Rows++;
+            Next = Rows > rowsEnd || folder is not null ? row.Key.ToArray() : null;
             return Next is null;
         });
         foreach (var (first, end) in TenantSight.Clip(sight.Readable, _range, start).TakeWhile(_ => Next is null))
@@ -83,7 +86,8 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
         if (folder is not null && !IsFull)
         {
             _seen.Add(Convert.ToBase64String(folder));
-            (_rowsBeforeName, _bytes) = (Rows, _bytes + folder.Length);
+            _rowsBeforeName = Rows;
+            _bytes += folder.Length;
             Items.Add(Describe(view, sight, folder));
             Next = Past(view, folder, Next ?? folder);
         }

@@ -17,16 +17,20 @@ namespace Kvorum.Server.Rest;
 internal sealed record PageCursor(long Revision, long Count, int Passed, ulong Digest, byte[] LastKey)
 {
     private const byte LayoutVersion = 1;
+    private const int RevisionOffset = 1;
+    private const int CountOffset = 9;
+    private const int PassedOffset = 17;
+    private const int DigestOffset = 21;
     private const int HeaderBytes = 29;
 
     public string Encode()
     {
         var bytes = new byte[HeaderBytes + LastKey.Length];
         bytes[0] = LayoutVersion;
-        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(1), Revision);
-        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(9), Count);
-        BinaryPrimitives.WriteInt32BigEndian(bytes.AsSpan(17), Passed);
-        BinaryPrimitives.WriteUInt64BigEndian(bytes.AsSpan(21), Digest);
+        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(RevisionOffset), Revision);
+        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(CountOffset), Count);
+        BinaryPrimitives.WriteInt32BigEndian(bytes.AsSpan(PassedOffset), Passed);
+        BinaryPrimitives.WriteUInt64BigEndian(bytes.AsSpan(DigestOffset), Digest);
         LastKey.CopyTo(bytes, HeaderBytes);
         return Base64Url.EncodeToString(bytes);
     }
@@ -42,10 +46,10 @@ internal sealed record PageCursor(long Revision, long Count, int Passed, ulong D
         }
 
         var cursor = new PageCursor(
-            BinaryPrimitives.ReadInt64BigEndian(bytes.AsSpan(1)),
-            BinaryPrimitives.ReadInt64BigEndian(bytes.AsSpan(9)),
-            BinaryPrimitives.ReadInt32BigEndian(bytes.AsSpan(17)),
-            BinaryPrimitives.ReadUInt64BigEndian(bytes.AsSpan(21)),
+            BinaryPrimitives.ReadInt64BigEndian(bytes.AsSpan(RevisionOffset)),
+            BinaryPrimitives.ReadInt64BigEndian(bytes.AsSpan(CountOffset)),
+            BinaryPrimitives.ReadInt32BigEndian(bytes.AsSpan(PassedOffset)),
+            BinaryPrimitives.ReadUInt64BigEndian(bytes.AsSpan(DigestOffset)),
             bytes[HeaderBytes..]);
         return cursor is { Revision: > 0, Count: >= 0, Passed: >= 0 } ? cursor : null;
     }

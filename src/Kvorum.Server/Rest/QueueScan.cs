@@ -25,17 +25,27 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
     protected override QueueReport Describe(IEngineView view, TenantSight sight, byte[] folder)
     {
         long depth = 0, taken = 0, delayed = 0, dead = 0, created = long.MaxValue;
-        var (letters, now) = (new List<DeadItem>(), Time.GetUtcNow());
+        var letters = new List<DeadItem>();
+        var now = Time.GetUtcNow();
         byte[] oldestKey = [];
         var isPartial = false;
         Count("taken/"u8, (in row) =>
         {
-            _ = IsDelay(view, folder, row) ? delayed++ : taken++;
+            if (IsDelay(view, folder, row))
+            {
+                delayed++;
+            }
+            else
+            {
+                taken++;
+            }
+
             return true;
         });
         Count("dead/"u8, (in row) =>
         {
-            if (++dead <= LettersMax)
+            dead++;
+            if (dead <= LettersMax)
             {
                 letters.Add(LetterOf(row, folder.Length + "dead/"u8.Length));
             }
@@ -52,7 +62,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
                 : 0;
             if (row.Header.CreateRevision < created)
             {
-                (created, oldestKey) = (row.Header.CreateRevision, row.Key.ToArray());
+                created = row.Header.CreateRevision;
+                oldestKey = row.Key.ToArray();
             }
 
             return true;
@@ -99,7 +110,8 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
         }
 
         // The attempt that is running has already been counted.
-        var (id, header) = (QueueId.Of(key), item.Header);
+        var id = QueueId.Of(key);
+        var header = item.Header;
         var isCounted = header.Version > 1 ? takenAt == header.Mod.Main : id.State is ItemState.Held;
         return new(
             TimeOf(header.CreateRevision), id.Attempts + header.Version - (isCounted ? 1 : 0),

@@ -35,10 +35,12 @@ internal sealed class QuotaRoutes(RequestGate gate)
     private async Task ListAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Cursor | QueryFields.Consistency);
-        var (request, from) = (ClientRequest.Of(http), TenantJson.PositionOf(options.Cursor));
+        var request = ClientRequest.Of(http);
+        var from = TenantJson.PositionOf(options.Cursor);
         await request.Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await request.CatchUpAsync(options.Consistency).ConfigureAwait(false);
-        var (quotas, sight) = (gate.Quotas, new TenantSight(request.Caller));
+        var quotas = gate.Quotas;
+        var sight = new TenantSight(request.Caller);
         var page = quotas.Prefixes.Where(use => sight.HasPrefix(use.Quota.Prefix))
             .Select(use => (Position: (byte[])[0, .. use.Quota.Prefix.Span], Item: (object)use))
             .Concat(quotas.Users.Where(quota => quota.User.Length == 0 || sight.HasUser(quota.User))
@@ -113,7 +115,8 @@ internal sealed class QuotaRoutes(RequestGate gate)
         Func<string, double?> used;
         if (quota is UserQuota { User: var name })
         {
-            var (auth, use) = (gate.Auth, TenantUse.ByUser(gate).GetValueOrDefault(name));
+            var auth = gate.Auth;
+            var use = TenantUse.ByUser(gate).GetValueOrDefault(name);
             used = limit => use?.Of(limit);
             var idle = !auth.IsEnabled ? "Authentication is off, so quotas of users have no effect."
                 : name.Length == 0 ? null

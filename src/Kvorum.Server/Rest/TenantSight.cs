@@ -12,7 +12,11 @@ internal sealed class TenantSight
     private readonly bool _isOpen;
     private readonly AuthUser? _user;
 
-    public TenantSight(Caller caller) => (_isOpen, _user) = (!caller.Auth.IsEnabled, caller.User);
+    public TenantSight(Caller caller)
+    {
+        _isOpen = !caller.Auth.IsEnabled;
+        _user = caller.User;
+    }
 
     private TenantSight() => _isOpen = true;
 
@@ -53,7 +57,14 @@ internal sealed class TenantSight
     /// Whether the caller may read every key under a prefix. That is required to see its usage, which reflects all
     /// those keys.
     /// </summary>
-    public bool HasPrefix(ReadOnlyMemory<byte> prefix) => _isOpen
-        || (RangeQuery.Prefix(prefix) is var range
-            && _user?.Permits(KeyAccess.Read, range.Key.Span, range.RangeEnd.Span) == true);
+    public bool HasPrefix(ReadOnlyMemory<byte> prefix)
+    {
+        if (_isOpen)
+        {
+            return true;
+        }
+
+        var range = RangeQuery.Prefix(prefix);
+        return _user?.Permits(KeyAccess.Read, range.Key.Span, range.RangeEnd.Span) == true;
+    }
 }

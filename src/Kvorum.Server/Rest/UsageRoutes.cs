@@ -30,7 +30,8 @@ internal sealed class UsageRoutes(RequestGate gate)
         var limit = options.Limit <= RowsMax ? options.Limit : throw new ProblemException(
             Problem.BadQuery,
             $"Query parameter 'limit': expected a whole number from 1 to {RowsMax}, found '{options.Limit}'.");
-        var (request, prefix) = (ClientRequest.Of(http), options.ShortPrefix);
+        var request = ClientRequest.Of(http);
+        var prefix = options.ShortPrefix;
         var delimiter = options.Given.HasFlag(QueryFields.Delimiter) ? options.Delimiter : [(byte)'/'];
         var scan = new UsageScan(prefix, delimiter, limit, TenantJson.PositionOf(options.Cursor));
         await request.CatchUpAsync().ConfigureAwait(false);
@@ -67,7 +68,8 @@ internal sealed class UsageRoutes(RequestGate gate)
     private async Task GetLeasesAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.User | QueryFields.Limit);
-        var (request, user) = (ClientRequest.Of(http), options.RequiredUser);
+        var request = ClientRequest.Of(http);
+        var user = options.RequiredUser;
         await request.CatchUpAsync().ConfigureAwait(false);
         if (!new TenantSight(request.Caller).HasUser(user))
         {
@@ -120,7 +122,9 @@ internal sealed class UsageRoutes(RequestGate gate)
 
     private void WriteUsers(Utf8JsonWriter json, TenantSight sight)
     {
-        var (status, quotas, auth) = (gate.Status, gate.Quotas, gate.Auth);
+        var status = gate.Status;
+        var quotas = gate.Quotas;
+        var auth = gate.Auth;
         var users = TenantUse.ByUser(gate).Values.Where(use => sight.HasUser(use.User))
             .OrderByDescending(use => use.Of(QuotaLimits.RequestsPerSecond)).ThenByDescending(use => use.LeaseCount)
             .ThenBy(use => use.User, StringComparer.Ordinal).ToList();

@@ -30,7 +30,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     /// <param name="readable">Sorted, disjoint ranges; other keys are not visited.</param>
     public void Step(IEngineView view, IEnumerable<KeyPermission> readable, int rowsMax)
     {
-        var (start, visitor) = (Next, new Visitor(this, rowsMax));
+        var start = Next;
+        var visitor = new Visitor(this, rowsMax);
         Next = null;
         foreach (var (first, end) in TenantSight.Clip(readable, _range, start).TakeWhile(_ => Next is null))
         {
@@ -59,8 +60,10 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
             _first ??= _open;
         }
 
-        (_open.Bytes, _open.Keys) = (_open.Bytes + bytes, _open.Keys + 1);
-        (Bytes, Keys) = (Bytes + bytes, Keys + 1);
+        _open.Bytes += bytes;
+        _open.Keys++;
+        Bytes += bytes;
+        Keys++;
     }
 
     /// <summary>
@@ -112,7 +115,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
 
         public bool Visit(in Row row)
         {
-            if (_rows++ == rowsMax)
+            _rows++;
+            if (_rows > rowsMax)
             {
                 scan.Next = row.Key.ToArray();
                 return false;

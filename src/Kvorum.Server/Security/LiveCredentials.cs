@@ -112,14 +112,18 @@ internal sealed class LiveCredentials : IDisposable
         try
         {
             // Not null: the constructor that starts the timer has read the files.
-            var (texts, now, problems) = (_texts!, _now, new List<string>());
+            var texts = _texts!;
+            var now = _now;
+            var problems = new List<string>();
             foreach (var read in PemTexts.Parts(Files, Flags))
             {
                 try
                 {
-                    if (read(texts) is var changed && changed != texts)
+                    var changed = read(texts);
+                    if (changed != texts)
                     {
-                        (now, texts) = (TlsCredentials.Parse(changed), changed);
+                        now = TlsCredentials.Parse(changed);
+                        texts = changed;
                     }
                 }
 #pragma warning disable CA1031 // Whatever the files contain, the node continues with its current credentials.
@@ -139,7 +143,8 @@ internal sealed class LiveCredentials : IDisposable
 
                 if (texts != _texts)
                 {
-                    (_texts, _now) = (texts, now);
+                    _texts = texts;
+                    _now = now;
                     Tell(now, time);
                     foreach (var (connection, _) in _connections)
                     {
@@ -167,7 +172,8 @@ internal sealed class LiveCredentials : IDisposable
             _logger?.CredentialsNotTaken(problem);
         }
 
-        (_isProblemTold, _problem) = (problem == _problem, problem);
+        _isProblemTold = problem == _problem;
+        _problem = problem;
     }
 
     private void Tell(TlsCredentials credentials, TimeProvider time)

@@ -79,7 +79,8 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         var sequences = new List<ReadOnlyMemory<byte>>();
         for (var fields = new AsnReader(der, AsnEncodingRules.DER).ReadSequence().ReadSequence(); fields.HasData;)
         {
-            var (tag, field) = (fields.PeekTag(), fields.ReadEncodedValue());
+            var tag = fields.PeekTag();
+            var field = fields.ReadEncodedValue();
             if (tag == Asn1Tag.Sequence)
             {
                 sequences.Add(field);

@@ -20,7 +20,8 @@ internal static class SelfSignedCertificate
         }
 
         var directory = Path.Combine(dataPath, "fixtures", port);
-        var (certificatePath, keyPath) = (Path.Combine(directory, "cert.pem"), Path.Combine(directory, "key.pem"));
+        var certificatePath = Path.Combine(directory, "cert.pem");
+        var keyPath = Path.Combine(directory, "key.pem");
         string[] hosts =
             [.. urls.Select(url => url.IdnHost).Where(host => host.Length > 0).Append("localhost").Distinct()];
         var now = time.GetUtcNow();

@@ -20,7 +20,8 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
         }
 
         var path = ResolvePath(options.BackupPath);
-        var (interval, kept) = (options.BackupInterval ?? TimeSpan.FromHours(1), options.BackupsKept ?? 24);
+        var interval = options.BackupInterval ?? TimeSpan.FromHours(1);
+        var kept = options.BackupsKept ?? 24;
         var relative = Path.GetRelativePath(options.DataPath, path);
         OptionCheck.Require(
             Path.IsPathRooted(relative) || relative.Split(Path.DirectorySeparatorChar)[0] == "..", "backup-dir",

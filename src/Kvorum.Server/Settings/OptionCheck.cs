@@ -172,7 +172,8 @@ internal static class OptionCheck
     private static void ValidateHistory(ServerOptions options)
     {
         const string Option = "auto-compaction-retention";
-        var (age, revisions) = (options.HistoryAge, options.HistoryRevisions);
+        var age = options.HistoryAge;
+        var revisions = options.HistoryRevisions;
         Require(age is null || age > TimeSpan.Zero, Option, "more than 0, or none", $"{age}");
         Require(revisions is null or > 0, Option, "more than 0, or none", $"{revisions}");
         Require(

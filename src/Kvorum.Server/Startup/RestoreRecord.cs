@@ -30,7 +30,8 @@ internal static class RestoreRecord
 
     public static async Task MoveBesideAsync(ServerContext context, ILogger logger, CancellationToken stop)
     {
-        var (inside, beside) = (Path.Combine(context.Options.DataPath, FileName), PathBeside(context.Options));
+        var inside = Path.Combine(context.Options.DataPath, FileName);
+        var beside = PathBeside(context.Options);
         if (!File.Exists(inside))
         {
             return;

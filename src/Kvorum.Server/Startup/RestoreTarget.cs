@@ -143,13 +143,15 @@ internal sealed class RestoreTarget : IDisposable
             .Where(entry => Path.GetFileName(entry) is not ("lost+found" or ['.', ..]))
         : [];
 
+    private static bool IsSnapshotName(string name) =>
+        name.EndsWith(".tmp", StringComparison.Ordinal) || name.StartsWith("0000", StringComparison.Ordinal);
+
     private string At(string name) => Path.Combine(_path, name);
 
     private string[] OwnPaths() =>
     [
         .. OwnFiles.Select(At),
-        .. EntriesOf(At("snap")).Where(file => file != _source && Path.GetFileName(file) is var name
-            && (name.EndsWith(".tmp", StringComparison.Ordinal) || name.StartsWith("0000", StringComparison.Ordinal))),
+        .. EntriesOf(At("snap")).Where(file => file != _source && IsSnapshotName(Path.GetFileName(file))),
     ];
 
     private void RequireVacant(bool mayHoldOtherFiles)

@@ -23,7 +23,8 @@ internal static class WalDirectory
     public static void Check(ServerOptions options)
     {
         var own = Path.Combine(options.DataPath, LogName);
-        var (link, log) = (new FileInfo(own).LinkTarget, LogOf(options));
+        var link = new FileInfo(own).LinkTarget;
+        var log = LogOf(options);
         var isLinked = link is not null
             && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
         var shown = TypedText.Quote(options.WalPath ?? "");
@@ -50,7 +51,8 @@ internal static class WalDirectory
         {
             if (link is not null || HasEntries(own))
             {
-                var (from, to) = (TypedText.ShellWord(own), TypedText.ShellWord(log));
+                var from = TypedText.ShellWord(own);
+                var to = TypedText.ShellWord(log);
                 throw Refusal(
                     $"this node keeps its log in {TypedText.Quote(own)}. To move it, create {shown} and run: "
                     + $"mv {from} {to} && ln -s {to} {from}");
@@ -137,10 +139,13 @@ internal static class WalDirectory
     private static string? LogOf(ServerOptions options)
     {
         var own = Path.Combine(options.DataPath, LogName);
-        return options.WalPath is { } path && Path.TrimEndingDirectorySeparator(path) != own
-            && Path.Combine(path, LogName) is var log && log != own
-                ? log
-                : null;
+        if (options.WalPath is not { } path || Path.TrimEndingDirectorySeparator(path) == own)
+        {
+            return null;
+        }
+
+        var log = Path.Combine(path, LogName);
+        return log != own ? log : null;
     }
 
     private static bool HasEntries(string directory) =>

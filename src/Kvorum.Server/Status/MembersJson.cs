@@ -84,7 +84,8 @@ internal static class MembersJson
 
     private static MemberReport ReportOf(MemberDirectory directory, NodeStatus status, MemberStatus member)
     {
-        var (address, isLeader) = (directory.AddressOf(member), status.Role is NodeRole.Leader);
+        var address = directory.AddressOf(member);
+        var isLeader = status.Role is NodeRole.Leader;
         return new MemberReport(
             address.Name, IdText(member.Node), KindOf(member), IsLeader: member.Node == status.Leader,
             PeerUrl: address.PeerUrl.Length > 0 ? MemberUrl.WithPort(address.PeerUrl) : null,

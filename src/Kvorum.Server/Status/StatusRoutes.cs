@@ -68,7 +68,9 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
 
     private NodeReport Report(bool isForRoot, HttpRequest? request = null)
     {
-        var (health, status, mirror) = (selfCheck(), context.Status, sources.Mirror?.Current);
+        var health = selfCheck();
+        var status = context.Status;
+        var mirror = sources.Mirror?.Current;
         var followers = status.Members.Where(member => status.Role is NodeRole.Leader && member.Node != status.Node);
         return new NodeReport
         {

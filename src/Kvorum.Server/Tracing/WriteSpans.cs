@@ -50,7 +50,8 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
     /// </summary>
     private void AddQueueAndReplication(NodeStatus status, string? errorType)
     {
-        var (proposedAt, now) = (_timeline.ProposedAt, Time.GetTimestamp());
+        var proposedAt = _timeline.ProposedAt;
+        var now = Time.GetTimestamp();
         if (proposedAt != 0)
         {
             Start("queue", _startedAt, proposedAt)?.Stop();

@@ -189,7 +189,8 @@ internal sealed class JsonGateway
         }
         catch (InvalidOperationException) when (pipe is null)
         {
-            (code, detail) = (GrpcStatusCode.ResourceExhausted, "kvorum: too many WebSockets are open");
+            code = GrpcStatusCode.ResourceExhausted;
+            detail = "kvorum: too many WebSockets are open";
         }
         catch (Exception failure)
         {

@@ -43,7 +43,9 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             while (true)
             {
                 var read = await _input.ReadAsync(cancel).ConfigureAwait(false);
-                var (consumed, examined) = (read.Buffer.End, read.Buffer.End); // A failure discards everything.
+                // A failure discards everything.
+                var consumed = read.Buffer.End;
+                var examined = read.Buffer.End;
                 try
                 {
                     deadline?.Extend(read.Buffer.Length - scanner.Length);
@@ -57,7 +59,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                     await memory
                         .ReserveOpenBodyAsync(text.Length, isWhole ? text.Length : lengthMax, MemoryCosts.BodyCopies)
                         .ConfigureAwait(false);
-                    (consumed, examined) = (isWhole ? text.End : text.Start, text.End);
+                    consumed = isWhole ? text.End : text.Start;
+                    examined = text.End;
                     if (isWhole)
                     {
                         Counters?.CountReceived(text.Length);

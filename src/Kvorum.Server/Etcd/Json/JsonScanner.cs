@@ -46,12 +46,26 @@ internal struct JsonScanner(RequestLimits limits)
     {
         switch (symbol)
         {
-            case var _ when _isEscaped: _isEscaped = false; break;
-            case '\\': _isEscaped = true; break;
-            case '"': _isInString = !_isInString; break;
-            case ',': _values++; break;
-            case '{' or '[': (_depth, _values) = (_depth + 1, _values + 1); break;
-            default: IsComplete = --_depth <= 0; break;
+            case var _ when _isEscaped:
+                _isEscaped = false;
+                break;
+            case '\\':
+                _isEscaped = true;
+                break;
+            case '"':
+                _isInString = !_isInString;
+                break;
+            case ',':
+                _values++;
+                break;
+            case '{' or '[':
+                _depth++;
+                _values++;
+                break;
+            default:
+                _depth--;
+                IsComplete = _depth <= 0;
+                break;
         }
     }
 }

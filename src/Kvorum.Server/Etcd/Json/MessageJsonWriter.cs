@@ -99,14 +99,30 @@ internal static class MessageJsonWriter
             case IMessage message: return WriteInSteps(json, message);
             case IList values: return WriteList(json, field, values);
             case ByteString { Length: > ServerLimits.SliceBytes } bytes: return WriteSlices(json, bytes.Memory);
-            case string text: json.WriteStringValue(text); break;
-            case ByteString bytes: json.WriteBase64StringValue(bytes.Span); break;
-            case bool flag: json.WriteBooleanValue(flag); break;
-            case long number: json.WriteStringValue(number.ToString(CultureInfo.InvariantCulture)); break;
-            case ulong number: json.WriteStringValue(number.ToString(CultureInfo.InvariantCulture)); break;
-            case int number: json.WriteNumberValue(number); break;
-            case uint number: json.WriteNumberValue(number); break;
-            case Enum: WriteEnum(json, field, Convert.ToInt32(value, CultureInfo.InvariantCulture)); break;
+            case string text:
+                json.WriteStringValue(text);
+                break;
+            case ByteString bytes:
+                json.WriteBase64StringValue(bytes.Span);
+                break;
+            case bool flag:
+                json.WriteBooleanValue(flag);
+                break;
+            case long number:
+                json.WriteStringValue(number.ToString(CultureInfo.InvariantCulture));
+                break;
+            case ulong number:
+                json.WriteStringValue(number.ToString(CultureInfo.InvariantCulture));
+                break;
+            case int number:
+                json.WriteNumberValue(number);
+                break;
+            case uint number:
+                json.WriteNumberValue(number);
+                break;
+            case Enum:
+                WriteEnum(json, field, Convert.ToInt32(value, CultureInfo.InvariantCulture));
+                break;
             default: throw new NotSupportedException($"Fields of type {value.GetType()} have no JSON mapping.");
         }
 

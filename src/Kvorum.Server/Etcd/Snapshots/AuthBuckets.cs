@@ -68,10 +68,13 @@ internal static class AuthBuckets
         }
 
         IEnumerable<BucketRow> Rows(string bucket, int max) => file.Read(bucket).Select((row, index) =>
-            index < max && (bytes += row.Key.Length + row.Value.Length) <= AuthLimits.BytesMax
+        {
+            bytes += row.Key.Length + row.Value.Length;
+            return index < max && bytes <= AuthLimits.BytesMax
                 ? row
                 : throw new InvalidDataException(
-                    $"expected at most {max} rows in '{bucket}' and {AuthLimits.BytesMax} bytes in all, found more"));
+                    $"expected at most {max} rows in '{bucket}' and {AuthLimits.BytesMax} bytes in all, found more");
+        });
     }
 
     private static bool IsUnused(AuthState auth) =>
@@ -81,7 +84,8 @@ internal static class AuthBuckets
 
     private static (bool IsEnabled, ulong Revision) ReadSettings(BoltReader file)
     {
-        var (isEnabled, revision) = (false, AuthState.Empty.Revision);
+        var isEnabled = false;
+        var revision = AuthState.Empty.Revision;
         foreach (var row in file.Read("auth"))
         {
             if (row.Key.Span.SequenceEqual(EnabledKey) && row.Value.Span is [<= 1 and var flag])

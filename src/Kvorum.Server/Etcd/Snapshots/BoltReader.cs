@@ -47,12 +47,14 @@ internal sealed class BoltReader
     public IEnumerable<BucketRow> Read(string bucket)
     {
         var name = Encoding.ASCII.GetBytes(bucket);
-        var (value, offset) = (ReadOnlyMemory<byte>.Empty, 0L);
+        var value = ReadOnlyMemory<byte>.Empty;
+        var offset = 0L;
         foreach (var row in Walk(_extent.RootPage))
         {
             if (row.Key.Span.SequenceEqual(name))
             {
-                (value, offset) = (row.Value, row.ValueOffset);
+                value = row.Value;
+                offset = row.ValueOffset;
                 break;
             }
         }

@@ -67,12 +67,14 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
     /// <summary>Parses the records up to the terminating zero length; returns null if one is corrupt.</summary>
     private static List<(ulong Type, ByteString Data)>? Records(ReadOnlySpan<byte> rest)
     {
-        var (records, crc) = (new List<(ulong, ByteString)>(), uint.MaxValue);
+        var records = new List<(ulong, ByteString)>();
+        var crc = uint.MaxValue;
         while (rest.Length >= sizeof(ulong))
         {
             // The top byte counts the padding.
             var frame = BinaryPrimitives.ReadUInt64LittleEndian(rest);
-            var (length, padding) = (frame & (ulong.MaxValue >> 8), frame >> 56 & 7);
+            var length = frame & (ulong.MaxValue >> 8);
+            var padding = frame >> 56 & 7;
             rest = rest[sizeof(ulong)..];
             if (frame == 0 || length + padding > (ulong)rest.Length)
             {
@@ -102,7 +104,8 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         public Fields(ByteString message)
         {
             using var input = message.CreateCodedInput();
-            while (input.ReadTag() is var tag and not 0)
+            uint tag;
+            while ((tag = input.ReadTag()) != 0)
             {
                 var field = WireFormat.GetTagFieldNumber(tag);
                 if (WireFormat.GetTagWireType(tag) is WireFormat.WireType.Varint)

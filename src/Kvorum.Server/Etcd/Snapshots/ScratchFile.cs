@@ -66,7 +66,8 @@ internal sealed class ScratchFile : IDisposable
     /// <summary>Fills the buffer from the given offset, and throws if the file ends first.</summary>
     public void Read(Span<byte> buffer, long offset)
     {
-        if (_file.Read(buffer, offset) is var read && read < buffer.Length)
+        var read = _file.Read(buffer, offset);
+        if (read < buffer.Length)
         {
             throw new EndOfStreamException(
                 $"Scratch file: expected {buffer.Length - read} more bytes at {offset + read}, found its end.");

@@ -45,7 +45,9 @@ internal sealed class SnapshotContent : IDisposable
 
     private SnapshotContent(FileStream source, string path, bool mayLackHash, Action<EtcdSnapshotProgress> onProgress)
     {
-        (_source, _path, _onProgress) = (source, path, onProgress);
+        _source = source;
+        _path = path;
+        _onProgress = onProgress;
         try
         {
             _file = new BoltReader(_source, _path);
@@ -198,7 +200,8 @@ internal sealed class SnapshotContent : IDisposable
 
     private IEnumerable<(Revision At, V3.KeyValue Row, BucketRow Stored)> StoredRows()
     {
-        var (last, compacted) = (default(Revision), CompactedRevision);
+        var last = default(Revision);
+        var compacted = CompactedRevision;
         foreach (var row in _file.Read("key"))
         {
             // The first write of an empty store makes revision 2.
@@ -269,7 +272,8 @@ internal sealed class SnapshotContent : IDisposable
     private V3.KeyValue Read(in BucketRow row, Revision at)
     {
         var stored = Parse(row.Value);
-        var (key, value) = (stored.Key, stored.Value);
+        var key = stored.Key;
+        var value = stored.Value;
         Require(key.Length is > 0 and <= KvLimits.KeyBytesMax, $"keys of 1 to {KvLimits.KeyBytesMax} bytes",
             $"one of {key.Length} at revision {at.Main}");
         if (row.Key.Length > EtcdRow.RevisionBytes)
@@ -304,9 +308,11 @@ internal sealed class SnapshotContent : IDisposable
     {
         try
         {
-            var (id, ttl) = (0L, 0L);
+            var id = 0L;
+            var ttl = 0L;
             using var input = new CodedInputStream(value.ToArray());
-            while (input.ReadTag() is var tag and not 0)
+            uint tag;
+            while ((tag = input.ReadTag()) != 0)
             {
                 switch (tag)
                 {

@@ -69,7 +69,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
     public static async Task<SnapshotFile> TakeAsync(
         ServerContext context, Func<Task<NodeCapture>> captureAsync, ILogger logger, CancellationToken cancel)
     {
-        var (options, batchBytes) = (context.Options, MemoryBytesOf(context) / 2);
+        var options = context.Options;
+        var batchBytes = MemoryBytesOf(context) / 2;
         var scratch = new ScratchFile(options.DataPath, ReservedSegments * options.WalSegmentBytes);
         try
         {

@@ -35,7 +35,8 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
         }
 
         using var codec = new BlockCodec();
-        var (stored, value) = (new byte[readAhead], new byte[readAhead]);
+        var stored = new byte[readAhead];
+        var value = new byte[readAhead];
         while (next.TryPeek(out var reader, out _))
         {
             if (reader.StoredLength == reader.ValueLength)
