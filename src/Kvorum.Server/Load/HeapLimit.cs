@@ -1,8 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// The backstop: compares the accounts with what the heap really holds. Some memory has no account, such as the
-/// finished streams that the web server pools for each connection. One thread at a time.
+/// A safety net that compares the memory budget with the real size of the heap. The budget does not track all memory,
+/// for example the finished streams that the web server pools for each connection. Not thread-safe.
 /// </summary>
 internal sealed class HeapLimit(TimeProvider time)
 {
@@ -14,11 +14,11 @@ internal sealed class HeapLimit(TimeProvider time)
     private long _requestedAtIndex;
     private long _requestedAt;
 
-    /// <summary>What clients and history must leave free beyond their accounts.</summary>
+    /// <summary>The extra bytes that clients and history must leave free to make up for untracked memory.</summary>
     public long UnaccountedBytes { get; private set; }
 
-    /// <param name="unusedBytes">What the accounts say that clients could still take.</param>
-    /// <param name="mayShrink">Clients hold memory that can be taken back.</param>
+    /// <param name="unusedBytes">The bytes that clients could still reserve, according to the budget.</param>
+    /// <param name="mayShrink">Whether clients hold memory that can be reclaimed.</param>
     public void Update(long unusedBytes, bool mayShrink)
     {
         var last = GC.GetGCMemoryInfo();
@@ -42,11 +42,11 @@ internal sealed class HeapLimit(TimeProvider time)
     }
 
     /// <summary>
-    /// Dropped history is garbage in large arrays. Its memory stays committed, and a connection's small allocations
-    /// would fail before the collector returns it.
+    /// Forces a compacting collection after much history has been dropped. Dropped history is garbage in large arrays,
+    /// whose memory stays committed; a connection's small allocations would fail before the collector releases it.
     /// </summary>
-    /// <param name="freeBytes">What the state leaves to clients.</param>
-    /// <param name="isNeeded">Connections are about to take it.</param>
+    /// <param name="freeBytes">The bytes that the stored state leaves for clients.</param>
+    /// <param name="isNeeded">Whether connections are about to use that memory.</param>
     public void CollectDropped(long freeBytes, bool isNeeded)
     {
         _freeBytesMin = Math.Min(_freeBytesMin, freeBytes);
@@ -57,8 +57,11 @@ internal sealed class HeapLimit(TimeProvider time)
         }
     }
 
-    /// <summary>From 7/8 of the heap, holds it at 13/16, until it has fallen to 3/4.</summary>
-    /// <param name="liveBytes">What a full collection found.</param>
+    /// <summary>
+    /// Updates <see cref="UnaccountedBytes"/>. Once live objects exceed 7/8 of the heap limit, enough memory is
+    /// withheld to cap them at 13/16, until they fall to 3/4.
+    /// </summary>
+    /// <param name="liveBytes">The bytes that survived a full collection.</param>
     internal void Measured(long liveBytes, long unusedBytes, long bytesMax)
     {
         var isFull = liveBytes > (UnaccountedBytes > 0 ? bytesMax / 4 * 3 : bytesMax / 8 * 7);

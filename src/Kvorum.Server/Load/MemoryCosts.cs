@@ -1,15 +1,15 @@
 namespace Kvorum.Server;
 
-/// <summary>What the budget charges for objects whose size is estimated, in bytes.</summary>
+/// <summary>The estimated sizes, in bytes, that the memory budget charges for objects.</summary>
 internal static class MemoryCosts
 {
     /// <summary>An HTTP/2 connection; two thirds of it are the web server's buffers for headers.</summary>
     public const int ConnectionBytes = 30 * 1024;
 
-    /// <summary>What TLS adds to a connection on the heap.</summary>
+    /// <summary>The additional heap memory of a connection that uses TLS.</summary>
     public const int TlsBytes = 4 * 1024;
 
-    /// <summary>What the TLS library holds outside the heap for a connection that has been busy.</summary>
+    /// <summary>The native memory that the TLS library holds for a connection that has been busy.</summary>
     public const int TlsNativeBytes = 64 * 1024;
 
     /// <summary>The web server's state for a request, and a payload up to <see cref="IncludedBytes"/>.</summary>
@@ -23,7 +23,7 @@ internal static class MemoryCosts
     /// <summary>A renewal in flight, and its response until that is sent.</summary>
     public const int RenewalBytes = 1_200;
 
-    /// <summary>Without its key and range end.</summary>
+    /// <summary>The cost of a watcher, excluding its key and range end.</summary>
     public const int WatcherBytes = 640;
 
     /// <summary>A row as a result and as a protobuf message, without its key and value.</summary>
@@ -38,7 +38,7 @@ internal static class MemoryCosts
     /// <summary>A reservation up to this size does not queue behind larger ones.</summary>
     public const int SmallPayloadBytes = 64 * 1024;
 
-    /// <summary>A body exists as received, as parsed and as encoded for the log.</summary>
+    /// <summary>The copies of a request body in memory: received, parsed and encoded for the log.</summary>
     public const int BodyCopies = 3;
 
     /// <summary>A value and its JSON string, in which each byte may be an escape of six characters.</summary>

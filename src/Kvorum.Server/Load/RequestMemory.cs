@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Kvorum.Server;
 
-/// <summary>Everything one request holds of the budget; all of it is released when the request ends.</summary>
-/// <param name="timeout">The caller's own. A wait leaves a quarter of it to the rest of the request.</param>
+/// <summary>Tracks one request's reservations in the memory budget, and releases them when the request ends.</summary>
+/// <param name="timeout">The client's timeout. A wait for memory may use three quarters of it.</param>
 internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, MemoryUse use, TimeSpan? timeout = null)
     : IDisposable
 {
@@ -17,10 +17,10 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     public MemoryBudget Budget => budget;
 
-    /// <summary>Who is charged.</summary>
+    /// <summary>The tenant that is charged for the request.</summary>
     public Tenant Tenant { get; private set; } = budget.Tenants.Anonymous;
 
-    /// <summary>Null in an application's own web server.</summary>
+    /// <summary>The request's connection; null when the node runs in an application's own web server.</summary>
     public OpenConnection? Connection => field ??= http.Features.Get<OpenConnection>();
 
     public MemoryUse Use => use;
@@ -31,13 +31,17 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     public bool HoldsResponse => _response is { Bytes: > 0 };
 
-    /// <summary>The request had an effect or has paid in advance, so its response is never refused.</summary>
+    /// <summary>
+    /// Whether the response must not be refused, because the request had an effect or reserved memory in advance.
+    /// </summary>
     public bool MustRespond { get; set; }
 
-    /// <summary>That of a REST request.</summary>
+    /// <summary>Returns the instance attached to a REST request.</summary>
     public static RequestMemory Of(HttpContext http) => http.Features.GetRequiredFeature<RequestMemory>();
 
-    /// <summary>Reserves the fixed cost. There is no queue: a waiting request would cost as much.</summary>
+    /// <summary>
+    /// Reserves the request's fixed cost. It never waits, because a waiting request would use as much memory.
+    /// </summary>
     public bool TryAdmit()
     {
         // Measuring takes time, and the headers of a few short requests do not matter.
@@ -59,15 +63,15 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         return true;
     }
 
-    /// <summary>The failure of a request that is not admitted.</summary>
+    /// <summary>Counts the refusal of a request that was not admitted, and returns the exception to throw.</summary>
     public OverloadedException Refuse()
     {
         (IsStream ? Connection : null)?.Buffers.CountRefusedStream(budget.Time);
         return budget.Refuse(use);
     }
 
-    /// <summary>Before a stream or a watcher allocates its memory.</summary>
-    /// <exception cref="OverloadedException">History did not give way in time.</exception>
+    /// <summary>Waits for history to be trimmed, if necessary, before a stream or watcher allocates memory.</summary>
+    /// <exception cref="OverloadedException">History was not trimmed in time.</exception>
     public async Task WaitForHistoryAsync(CancellationToken cancel)
     {
         if (!await budget.WaitForHistoryAsync(Tenant, budget.WaitMax, cancel).ConfigureAwait(false))
@@ -76,7 +80,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         }
     }
 
-    /// <summary>Changes who is charged, except for a body or response that has been reserved for already.</summary>
+    /// <summary>Charges the request to another tenant. Existing body and response reservations do not move.</summary>
     public void MoveTo(Tenant tenant)
     {
         if (_fixedBytes + _keptBytes > 0)
@@ -112,8 +116,9 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     }
 
     /// <summary>
-    /// The same while the length is unknown: a body that outgrows a small reservation takes the largest one in a single
-    /// step, so that no request waits with half of a large body in memory. A raised request limit is a second step.
+    /// Reserves memory for a body of unknown length. A body that outgrows a small reservation reserves the maximum in
+    /// one step, so that no request waits with half of a large body in memory. If the request limit has been raised,
+    /// growing beyond the default limit is a second step.
     /// </summary>
     public ValueTask ReserveOpenBodyAsync(long received, long lengthMax, int copies)
     {
@@ -125,7 +130,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     public void ShrinkBody(long bytes) => _body?.Shrink(bytes);
 
-    /// <summary>Counts a response that exists already, and therefore cannot wait.</summary>
+    /// <summary>Reserves memory for a response that is already built, and therefore cannot wait.</summary>
     /// <exception cref="KvorumException">It does not fit, and the request had no effect.</exception>
     public void RequireResponse(long bytes)
     {
@@ -151,7 +156,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         return isReserved;
     }
 
-    /// <exception cref="OverloadedException">Streams keep too much.</exception>
+    /// <exception cref="OverloadedException">The budget for streams is exhausted.</exception>
     public void Keep(long bytes)
     {
         if (bytes > 0 && !TryKeep(bytes))
@@ -160,14 +165,17 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         }
     }
 
-    /// <summary>Counts the body as kept, so that a call that waits for hours does not hold up large writes.</summary>
+    /// <summary>
+    /// Moves the body's reservation to the budget for streams, so that a call that waits for hours does not block large
+    /// writes.
+    /// </summary>
     public void KeepBody()
     {
         Keep(_body?.Bytes ?? 0);
         ShrinkBody(0);
     }
 
-    /// <summary>Keeps memory whatever the budget holds.</summary>
+    /// <summary>Reserves memory for a stream even if that exceeds the budget.</summary>
     public void Overdraw(long bytes)
     {
         AddKept(bytes);
