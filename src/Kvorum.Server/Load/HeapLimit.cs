@@ -22,7 +22,8 @@ internal sealed class HeapLimit(TimeProvider time)
     public void Update(long unusedBytes, bool mayShrink)
     {
         var last = GC.GetGCMemoryInfo();
-        var (background, blocking) = (GC.GetGCMemoryInfo(GCKind.Background), GC.GetGCMemoryInfo(GCKind.FullBlocking));
+        var background = GC.GetGCMemoryInfo(GCKind.Background);
+        var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
         var full = background.Index > blocking.Index ? background : blocking;
         var bytesMax = last.TotalAvailableMemoryBytes;
         if (full.Index != _lastFullIndex)
@@ -36,7 +37,8 @@ internal sealed class HeapLimit(TimeProvider time)
             && last.Index > full.Index && full.Index >= _requestedAtIndex;
         if (seemsFull || (UnaccountedBytes > 0 && time.GetElapsedTime(_requestedAt) > MeasureInterval))
         {
-            (_requestedAtIndex, _requestedAt) = (last.Index, time.GetTimestamp());
+            _requestedAtIndex = last.Index;
+            _requestedAt = time.GetTimestamp();
             GC.Collect(2, GCCollectionMode.Forced, blocking: false);
         }
     }

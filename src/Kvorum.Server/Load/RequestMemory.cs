@@ -213,7 +213,8 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         }
 
         (_isExempt ? Connection : null)?.EndExemptRequest();
-        (_fixedBytes, _isExempt) = (0, false);
+        _fixedBytes = 0;
+        _isExempt = false;
     }
 
     private static long HeaderBytes(HttpRequest request)
