@@ -3,11 +3,12 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Serve;
 
 /// <summary>
-/// Merges defaults &lt; ETCD_* &lt; file &lt; environment &lt; flags, and names every wrong value with its source.
+/// Merges the settings from, in rising precedence, defaults, ETCD_* variables, the file, KVORUM_* variables and flags.
+/// Every invalid value is reported with its source.
 /// </summary>
 internal static class ServeSettingsReader
 {
-    /// <summary>Variables of the same family that other commands read.</summary>
+    /// <summary>KVORUM_* variables that are not node settings but have another use, and so cause no warning.</summary>
     private static readonly string[] OtherVariables =
     [
         "KVORUM_ENDPOINTS", "KVORUM_CONFIG_FILE", "KVORUM_CACERT", "KVORUM_CERT", "KVORUM_KEY",
@@ -17,14 +18,14 @@ internal static class ServeSettingsReader
 
     /// <param name="flags">Flag name without dashes → text.</param>
     /// <param name="environment">All variables of the process.</param>
-    /// <param name="warnings">What looks like a mistake but is no reason to refuse.</param>
+    /// <param name="warnings">Receives likely mistakes that do not prevent a start.</param>
     /// <exception cref="UsageException">One line per wrong setting.</exception>
     public static ServeSettings Read(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
         ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
 
-    /// <summary>As <see cref="Read"/>, and also the text that won for each setting.</summary>
+    /// <summary>Reads the settings, and also returns the text and source that took precedence for each.</summary>
     /// <param name="isReview">For 'kvorum config': hides the token, and also checks the file's other nodes.</param>
     public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         IReadOnlyDictionary<string, string> flags,
@@ -59,7 +60,7 @@ internal static class ServeSettingsReader
             EtcdEnvironment.PreferDirectoryOfFile(named.Text, environment, given, warnings);
         }
 
-        // etcd obeys its file rather than its flags, so the file says where its data is.
+        // When running as etcd, the file overrides the flags, as it does in etcd.
         foreach (var (key, value) in inFile.Where(pair => isEtcd || !given.ContainsKey(pair.Key)))
         {
             given[key] = value;
@@ -95,7 +96,7 @@ internal static class ServeSettingsReader
             environment.TryGetValue(name, out var text) && TypedText.Clean(text).Length > 0 ? text : null;
     }
 
-    /// <summary>The defaults with the given values; not yet completed.</summary>
+    /// <summary>Applies the given values to the defaults, without deriving dependent settings.</summary>
     public static ServeSettings Apply(Dictionary<string, GivenSetting> given, List<string> errors) =>
         ServeSettingsTable.All.Where(setting => given.ContainsKey(setting.Name)).Aggregate(
             new ServeSettings(), (settings, setting) => Apply(settings, setting, given[setting.Name], errors));

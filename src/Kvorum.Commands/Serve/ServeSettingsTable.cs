@@ -5,10 +5,10 @@ namespace Kvorum.Commands.Serve;
 
 /// <summary>One setting: flag --<paramref name="Name"/>, environment KVORUM_NAME, key in the settings file.</summary>
 /// <param name="Name">etcd's flag name without dashes, where etcd has the setting.</param>
-/// <param name="ValueName">What stands for the value in --help.</param>
+/// <param name="ValueName">The value's placeholder in --help.</param>
 /// <param name="Summary">One line for --help.</param>
 /// <param name="DefaultText">The default as --help shows it.</param>
-/// <param name="Read">Puts the text into the settings; a <see cref="FormatException"/> says what was expected.</param>
+/// <param name="Read">Parses and applies a value; a <see cref="FormatException"/> names the expected input.</param>
 internal sealed record Setting(
     string Name,
     string ValueName,
@@ -16,10 +16,10 @@ internal sealed record Setting(
     string DefaultText,
     Func<ServeSettings, string, ServeSettings> Read)
 {
-    /// <summary>A flag may stand without a value: then it is true.</summary>
+    /// <summary>Whether the flag may be given without a value, which means true.</summary>
     public bool IsSwitch { get; init; }
 
-    /// <summary>The text is read with the quotes and white space around it: stored data may depend on them.</summary>
+    /// <summary>Whether surrounding quotes and white space are kept, because stored data may depend on them.</summary>
     public bool IsVerbatim { get; init; }
 
     public string Flag => $"--{Name}";

@@ -3,12 +3,14 @@ using System.CommandLine;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The settings of a node as flags of a command; what is not given comes from file and environment.</summary>
+/// <summary>
+/// Adds a node's settings to a command as flags, and merges them with the settings file and the environment.
+/// </summary>
 internal sealed class SettingOptions
 {
     private readonly Option<string?>[] _options;
 
-    /// <param name="isShown">Whether --help shows a setting; all are taken.</param>
+    /// <param name="isShown">Whether --help shows a setting. Hidden ones are still accepted.</param>
     public SettingOptions(Command command, Func<Setting, bool> isShown)
     {
         var configFile = new Option<string?>($"--{ServeSettingsTable.ConfigFile}")

@@ -7,7 +7,7 @@ namespace Kvorum.Commands.Serve;
 /// <summary>A URL has more than a scheme, a host and a port.</summary>
 internal sealed class UrlPathException(string expected) : FormatException(expected);
 
-/// <summary>From the text of a setting to its value; a <see cref="FormatException"/> names what was expected.</summary>
+/// <summary>Parses the values of settings. A <see cref="FormatException"/> names the expected input.</summary>
 internal static class SettingText
 {
     /// <summary>The most URLs or members in one setting.</summary>
@@ -43,18 +43,18 @@ internal static class SettingText
         return [.. parts.Select(part => Url(TypedText.WithScheme(part, usesTls)))];
     }
 
-    /// <summary>A value for a message, without what a URL has before its host: that may be a password.</summary>
+    /// <summary>Quotes a value for a message, hiding a URL's user information, which may contain a password.</summary>
     public static string Shown(string text)
     {
         var (begin, end) = (text.IndexOf("://", StringComparison.Ordinal), text.LastIndexOf('@'));
         return TypedText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
     }
 
-    /// <summary>As given: the server reads it.</summary>
+    /// <summary>Validates a mirror URL, and returns it unchanged for the server to parse.</summary>
     public static string Mirror(string text) =>
         MirrorTarget.Parse(text) is not null ? text : throw new FormatException(MirrorTarget.Expected);
 
-    /// <summary>What an origin is, the server checks.</summary>
+    /// <summary>Splits a list of origins, which the server validates later.</summary>
     public static IReadOnlyList<string> Origins(string text) =>
         Split(text, "* or a comma-separated list of origins such as https://ops.example");
 
@@ -135,7 +135,7 @@ internal static class SettingText
 
     private static Uri Url(string text) => TcpUrl(text, portMin: 1);
 
-    /// <summary>etcd also takes unix:PATH, without the two slashes.</summary>
+    /// <summary>Parses a TCP or Unix socket URL. As in etcd, unix:PATH works without the two slashes.</summary>
     private static Uri OwnUrl(string text) => text.Split(':', 2) is [var scheme and ("unix" or "unixs"), var path]
         ? SocketUrl.ParseUnix(path is ['/', '/', ..] ? text : $"{scheme}://{path}")
         : TcpUrl(text, portMin: 0);

@@ -3,13 +3,15 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Reads a settings file, in JSON or in YAML, with the nested sections of etcd's.</summary>
-/// <param name="isOfEtcd">Forgive what etcd forgives: unknown and repeated keys, and further documents.</param>
+/// <summary>Reads a JSON or YAML settings file, including the nested sections of etcd's format.</summary>
+/// <param name="isOfEtcd">
+/// Whether unknown keys, duplicate keys and extra documents only cause warnings, since etcd tolerates them.
+/// </param>
 internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<string> warnings, List<string> errors)
 {
     private const string ExpectedValue = "a string, number, boolean or list of strings";
 
-    /// <summary>After <see cref="ReadInto"/>: what the file gives each of its nodes.</summary>
+    /// <summary>The settings of each node in the file. Set by <see cref="ReadInto"/>.</summary>
     public IReadOnlyList<(string Name, Dictionary<string, GivenSetting> Settings)> Nodes { get; private set; } = [];
 
     /// <param name="above">The flags and variables, which may name one of the file's nodes.</param>
@@ -25,7 +27,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
                 ReadNodes([.. entries[true].Select(entry => entry.Value)], given, above);
             }
         }
-        catch (Exception e) when (e is FormatException or InvalidOperationException) // Half a surrogate pair.
+        catch (Exception e) when (e is FormatException or InvalidOperationException) // The latter: a lone surrogate.
         {
             errors.Add($"--config-file: {e.Message} (file {TypedText.Quote(path)})");
         }
@@ -51,7 +53,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         _ => key,
     };
 
-    /// <summary>etcd reads YAML 1.1, which has more words for booleans.</summary>
+    /// <summary>Normalizes a Boolean. etcd reads YAML 1.1, which also allows yes, no, on and off.</summary>
     private static string SwitchOf(string value) => value.ToLowerInvariant() switch
     {
         "yes" or "y" or "on" or "true" => "true",
@@ -154,7 +156,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         var name = NameOf(key);
         if (IsSection(name))
         {
-            // etcd restricts access by these, so they are never ignored.
+            // An invalid section is always an error, because it may be meant to restrict access.
             errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {place} has an unsupported value"]);
         }
         else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile

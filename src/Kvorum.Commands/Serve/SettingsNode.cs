@@ -13,10 +13,10 @@ internal sealed class SettingsNode
 
     public bool IsMapping { get; init; }
 
-    /// <summary>The value is left out.</summary>
+    /// <summary>Whether the node has no value.</summary>
     public bool IsEmpty => Text is null && Items.Count == 0 && !IsMapping;
 
-    /// <summary>A scalar, or a list of them with commas; null for anything else.</summary>
+    /// <summary>A scalar's text, or a list of scalars joined with commas; null for anything else.</summary>
     public string? Joined => Text ?? (IsMapping || Items.Any(item => item.IsMapping || item.Items.Count > 0)
         ? null
         : string.Join(',', Items.Select(item => item.Text)));

@@ -20,7 +20,9 @@ internal sealed class SystemdNotifier(string? socketPath, ILogger log)
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Keeps the start timeout from ending a long recovery. Dispose the result when it is over.</summary>
+    /// <summary>
+    /// Periodically extends systemd's start timeout during a long recovery, until the result is disposed.
+    /// </summary>
     public IDisposable? ExtendStart() => socketPath is null
         ? null
         : TimeProvider.System.CreateTimer(

@@ -70,7 +70,7 @@ internal static partial class TlsSettings
 
     private static SslProtocols Version(string text) => text.ToUpperInvariant() switch
     {
-#pragma warning disable CA5398 // The operator chooses.
+#pragma warning disable CA5398 // The operator selects the TLS version explicitly.
         "TLS1.2" => SslProtocols.Tls12,
         "TLS1.3" => SslProtocols.Tls13,
 #pragma warning restore CA5398
@@ -88,7 +88,7 @@ internal static partial class TlsSettings
                 $"names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 ({TypedText.Quote(text)} is unknown)");
     }
 
-    /// <summary>The families that Go implements: none without encryption or authentication.</summary>
+    /// <summary>Matches the cipher suite families that Go implements, all of which encrypt and authenticate.</summary>
     [GeneratedRegex("^TLS_((ECDHE_RSA|ECDHE_ECDSA|RSA)_WITH_)?(AES|CHACHA20|3DES|RC4)_")]
     private static partial Regex GoSuite();
 }

@@ -14,7 +14,7 @@ namespace Kvorum.Commands.Serve;
 /// </summary>
 internal sealed class TraceExport : IDisposable
 {
-    /// <summary>The most that a slow collector adds to a shutdown.</summary>
+    /// <summary>The longest time that flushing spans may delay a shutdown.</summary>
     private const int FlushMillisecondsMax = 1_000;
 
     private readonly TracerProvider _provider;
@@ -48,7 +48,8 @@ internal sealed class TraceExport : IDisposable
     }
 
     /// <summary>
-    /// A wrong variable is only a warning: these are often set for a whole machine, and must not keep a node down.
+    /// Starts the exporter if one is configured. An invalid OTEL_* variable only causes a warning, because these are
+    /// often set machine-wide and must not stop a node.
     /// </summary>
     /// <returns>Null if nothing is exported; the SDK is not loaded then.</returns>
     public static IDisposable? Start(string node, ILogger log)
@@ -83,7 +84,7 @@ internal sealed class TraceExport : IDisposable
         _provider.Dispose();
     }
 
-    /// <summary>The SDK fails silently. This logs the start and the end of each outage.</summary>
+    /// <summary>Logs when exports start and stop failing, which the SDK does not report.</summary>
     private sealed class LoggingExporter(OtlpExporterOptions options, string collector, ILogger log)
         : OtlpTraceExporter(options)
     {

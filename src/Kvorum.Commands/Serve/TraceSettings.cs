@@ -6,10 +6,10 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Serve;
 
 /// <summary>
-/// Where a node exports traces, from OpenTelemetry's standard variables. The SDK would ignore a wrong value and export
-/// to localhost, and its exporter for traces alone does not read the variables for traces alone.
+/// Reads the trace export settings from the standard OTEL_* variables. The SDK would ignore an invalid value and export
+/// to localhost, and its trace exporter does not read the OTEL_EXPORTER_OTLP_TRACES_* variables.
 /// </summary>
-/// <param name="Endpoint">For HTTP, with the path.</param>
+/// <param name="Endpoint">The collector's URL, which for HTTP includes the path.</param>
 internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers, int? TimeoutMilliseconds)
 {
     private const string Exporter = "OTEL_TRACES_EXPORTER";
@@ -72,7 +72,9 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
             : null;
     }
 
-    /// <summary>A scheme in the endpoint overrides the variable INSECURE.</summary>
+    /// <summary>
+    /// Adds http or https according to the INSECURE variable, unless the endpoint already has a scheme.
+    /// </summary>
     private static (string Name, string Text) WithScheme((string Name, string Text) endpoint, string? insecure) =>
         insecure is null
             ? endpoint
@@ -99,13 +101,13 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
         _ => throw Wrong(variable, "grpc or http/protobuf"),
     };
 
-    /// <summary>Headers hold credentials, so the message does not quote them.</summary>
+    /// <summary>Validates the headers. The error does not quote them, because they hold credentials.</summary>
     private static string HeadersOf((string Name, string Text) variable) =>
         variable.Text.Split(',').All(header => header.IndexOf('=', StringComparison.Ordinal) > 0)
             ? variable.Text
             : throw new FormatException($"{variable.Name}: expected NAME=VALUE pairs, separated by commas.");
 
-    /// <summary>In the specification, a timeout of 0 means no limit.</summary>
+    /// <summary>Parses a timeout. As the OpenTelemetry specification says, 0 means no limit.</summary>
     private static int MillisecondsOf((string Name, string Text) variable)
     {
         try

@@ -22,7 +22,9 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         return service.ExitCode;
     }
 
-    /// <summary>Returns at once: recovery may outlast the 30 s that the manager waits.</summary>
+    /// <summary>
+    /// Starts the node in the background, because recovery may exceed the service manager's 30 s limit.
+    /// </summary>
     protected override void OnStart(string[] args) => _serving = Task.Run(ServeAsync);
 
     protected override void OnStop()
@@ -37,10 +39,13 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         _serving.Wait();
     }
 
-    /// <summary>A service has no stderr, and its settings may be too wrong to name a log file.</summary>
+    /// <summary>
+    /// Writes an error to the Windows event log. A service has no stderr, and invalid settings may name no log file.
+    /// </summary>
     private static void Report(string message)
     {
-        // This source exists wherever .NET does; registering one needs an administrator. 1000 prints the text as it is.
+        // Use a source that exists wherever .NET does, because registering one needs an administrator. Event id 1000
+        // shows the text verbatim.
         using var log = new EventLog("Application") { Source = ".NET Runtime" };
         log.WriteEntry(message, EventLogEntryType.Error, 1000);
     }
@@ -51,7 +56,7 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         {
             ExitCode = await serve(_stop.Task).ConfigureAwait(false);
         }
-#pragma warning disable CA1031 // Whatever ended the node is the message.
+#pragma warning disable CA1031 // Any exception that ended the node is reported.
         catch (Exception e)
 #pragma warning restore CA1031
         {
@@ -61,7 +66,7 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         }
         finally
         {
-            // The manager applies its recovery actions to a process that ends without having reported a stop.
+            // Exit without reporting a stop, so that the service manager applies its recovery actions.
             if (!_stop.Task.IsCompleted)
             {
                 Environment.Exit(ExitCode);

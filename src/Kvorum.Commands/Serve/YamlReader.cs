@@ -3,10 +3,13 @@ using YamlDotNet.Core.Events;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Uses only the library's parser: its object model needs reflection, which NativeAOT lacks.</summary>
+/// <summary>
+/// Reads YAML with only the library's low-level parser, because its object model needs reflection, which Native AOT
+/// lacks.
+/// </summary>
 internal sealed class YamlReader(string text)
 {
-    /// <summary>Aliases can multiply the size of a file.</summary>
+    /// <summary>The maximum number of aliases, which could otherwise multiply a file's expanded size.</summary>
     private const int AliasesMax = 64;
 
     private const int DepthMax = 32;
@@ -18,7 +21,7 @@ internal sealed class YamlReader(string text)
     /// <summary>Whether another document follows the first.</summary>
     public bool HasMore { get; private set; }
 
-    /// <returns>Null if there is none.</returns>
+    /// <returns>The first document; null if there is none.</returns>
     /// <exception cref="FormatException">The message names the line.</exception>
     public SettingsNode? ReadDocument()
     {
@@ -79,7 +82,9 @@ internal sealed class YamlReader(string text)
         return new SettingsNode { Items = items };
     }
 
-    /// <summary>A merge key adds the entries that the mapping lacks (yaml.org/type/merge.html).</summary>
+    /// <summary>
+    /// Reads a mapping. A merge key adds the entries that the mapping lacks (yaml.org/type/merge.html).
+    /// </summary>
     private SettingsNode Mapping(int depth)
     {
         var entries = new List<(string Key, SettingsNode Value)>();

@@ -4,16 +4,16 @@ using System.Text;
 namespace Kvorum.Commands.Shell;
 
 /// <summary>One word of a line.</summary>
-/// <param name="Text">As it was meant: without its quotes.</param>
-/// <param name="Start">Where it begins in the line; the end is that of the character after it.</param>
-/// <param name="IsQuoted">It began with a quote.</param>
+/// <param name="Text">The word with its quotes removed and escapes resolved.</param>
+/// <param name="Start">The word's offset in the line. The end offset is exclusive.</param>
+/// <param name="IsQuoted">Whether the word began with a quote.</param>
 internal readonly record struct CommandWord(string Text, int Start, int End, bool IsQuoted);
 
 /// <summary>
-/// A line taken apart. A word ends at a space, unless it begins with a quote or with a bracket: JSON goes to its
-/// closing bracket and stays as it was typed. A quote in the middle of a word is a character like others (it's).
+/// A shell line split into words. A word ends at white space unless it starts with a quote or a bracket. JSON extends
+/// to its closing bracket and is kept verbatim. A quote inside a word, as in it's, is an ordinary character.
 /// </summary>
-/// <param name="Problem">What is wrong with the line, in words for who typed it; null when nothing is.</param>
+/// <param name="Problem">The syntax error to show to the user; null if there is none.</param>
 internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Problem)
 {
     private const int UnicodeDigits = 4;
@@ -53,8 +53,8 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
         return new CommandWords(words, null);
     }
 
-    /// <summary>A text as it must be typed to be one word.</summary>
-    /// <param name="always">Also where it would be one without quotes.</param>
+    /// <summary>Quotes and escapes a text, if necessary, so that it parses as one word.</summary>
+    /// <param name="always">Whether to quote a text that does not need it.</param>
     public static string Quote(string text, bool always = false)
     {
         var isPlain = text.Length > 0 && text[0] is not ('"' or '\'' or '{' or '[')
@@ -82,7 +82,7 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
         return quoted.Append('"').ToString();
     }
 
-    /// <summary>Columns are counted from 1, as people do.</summary>
+    /// <summary>Reads a quoted word. Returns an error message with a one-based column, or null.</summary>
     private static string? ReadQuoted(string line, ref int at, StringBuilder text)
     {
         var start = at;
@@ -111,7 +111,7 @@ internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Pr
                 + $"{(quote == '"' ? "as \\\"" : "in double quotes")}.";
     }
 
-    /// <summary>A backslash before anything else is a backslash: C:\data stays as it is.</summary>
+    /// <summary>Reads an escape sequence. An unknown one is kept literally, so C:\data is unchanged.</summary>
     private static void ReadEscape(string line, ref int at, StringBuilder text)
     {
         var next = at + 1 < line.Length ? line[at + 1] : '\0';

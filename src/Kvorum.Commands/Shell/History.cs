@@ -2,10 +2,10 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>The lines typed before, in a file of the user's own.</summary>
+/// <summary>The shell's command history, saved in a file that only the user can read.</summary>
 internal sealed class History
 {
-    /// <summary>More lines are not kept; the oldest go first.</summary>
+    /// <summary>The maximum number of lines. The oldest are dropped first.</summary>
     public const int LinesMax = 1_000;
 
     private readonly string? _path;
@@ -13,13 +13,15 @@ internal sealed class History
 
     private History(string? path) => _path = path;
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>The saved lines, oldest first.</summary>
     public IReadOnlyList<string> Lines => _lines;
 
-    /// <summary>Why the file cannot be used; null while it can. The lines of this run are there either way.</summary>
+    /// <summary>The error that made the file unusable, or null. The history then continues in memory.</summary>
     public string? Problem { get; private set; }
 
-    /// <summary>Where it is by the rules for such files (XDG base directories); null without a home.</summary>
+    /// <summary>
+    /// The default path, according to the XDG base directory specification; null if there is no home directory.
+    /// </summary>
     public static string? UsualPath()
     {
         var state = Environment.GetEnvironmentVariable("XDG_STATE_HOME");
@@ -29,7 +31,7 @@ internal sealed class History
             : null;
     }
 
-    /// <param name="path">Null: only the lines of this run, in memory.</param>
+    /// <param name="path">The history file; null to keep the history only in memory.</param>
     public static History Open(string? path)
     {
         var history = new History(path);
@@ -43,7 +45,7 @@ internal sealed class History
         return history;
     }
 
-    /// <summary>Keeps a line, in the file at once: the shell may end in any way.</summary>
+    /// <summary>Adds a line and saves it immediately, in case the shell is killed.</summary>
     public void Add(string line)
     {
         if (line.Length == 0 || (_lines.Count > 0 && _lines[^1] == line))
@@ -66,7 +68,7 @@ internal sealed class History
                 return;
             }
 
-            // A new file takes the place of the old one, so that whoever reads finds a whole one.
+            // Replace the file atomically, so that other shells never read a partial one.
             var fresh = $"{path}.{Environment.ProcessId}";
             Write(fresh, FileMode.Create, [.. File.ReadLines(path).TakeLast(LinesMax - 1), line]);
             File.Move(fresh, path, overwrite: true);

@@ -2,38 +2,40 @@ using System.Globalization;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>What a key did to the line.</summary>
+/// <summary>The result of a key press in the line editor.</summary>
 internal enum LineAction
 {
-    /// <summary>The text, the cursor or nothing has changed.</summary>
+    /// <summary>Editing continues. The text or the cursor may have changed.</summary>
     Edited = 0,
 
     /// <summary>Enter: the line is to be run.</summary>
     Entered = 1,
 
-    /// <summary>Ctrl-C: the line is given up.</summary>
+    /// <summary>Ctrl-C: the line is discarded.</summary>
     GivenUp = 2,
 
-    /// <summary>Ctrl-D on an empty line: no more lines come.</summary>
+    /// <summary>Ctrl-D on an empty line: end of input.</summary>
     Ended = 3,
 
     /// <summary>Ctrl-L: the screen is to be cleared.</summary>
     ScreenCleared = 4,
 
-    /// <summary>Tab: somebody must say what could stand here, to <see cref="LineEditor.Complete"/>.</summary>
+    /// <summary>Tab: the caller must pass the candidates to <see cref="LineEditor.Complete"/>.</summary>
     CompletionAsked = 5,
 }
 
 /// <summary>
-/// One line while it is typed: keys go in, text and cursor come out. Knows neither terminal nor clock.
+/// Applies key presses to the text and cursor of one input line. It performs no I/O and uses no clock.
 /// </summary>
 /// <param name="history">Earlier lines, the oldest first.</param>
 internal sealed class LineEditor(IReadOnlyList<string> history)
 {
-    /// <summary>A longer line is refused as a whole: a part of a value must not be written.</summary>
+    /// <summary>
+    /// The maximum line length. A longer line is rejected, so that a truncated value is never written.
+    /// </summary>
     public const int CharactersMax = 20_000;
 
-    private int _entry = history.Count; // Behind the last: the line being typed.
+    private int _entry = history.Count; // The index after the last history entry means the new line.
     private int _tooLongEntry = -1;
     private string _draft = "";
     private string _cut = "";
@@ -42,13 +44,13 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
 
     public string Text { get; private set; } = "";
 
-    /// <summary>The character it stands before, from 0 to the text's length.</summary>
+    /// <summary>The cursor's index in the text, from 0 to the text's length.</summary>
     public int Cursor { get; private set; }
 
-    /// <summary>More was typed or pasted than the line takes: what is there is not all of it.</summary>
+    /// <summary>Whether input was dropped because the line exceeded its maximum length.</summary>
     public bool IsTooLong => _tooLongEntry == _entry;
 
-    /// <summary>What is looked for in the history; null when nothing is.</summary>
+    /// <summary>The text of the Ctrl-R history search; null if no search is active.</summary>
     public string? Sought => _sought;
 
     public LineAction Press(ConsoleKeyInfo key)
@@ -84,10 +86,10 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         }
     }
 
-    /// <summary>Tab was pressed again right after a Tab: show what there is to choose from.</summary>
+    /// <summary>Whether Tab was pressed twice in a row, which requests the list of candidates.</summary>
     public bool IsListAsked { get; private set; }
 
-    /// <summary>Puts a text in where the cursor stands, as if it had been typed.</summary>
+    /// <summary>Inserts text at the cursor.</summary>
     public void Insert(string text)
     {
         if (Text.Length + text.Length > CharactersMax)
@@ -100,9 +102,11 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         Cursor += text.Length;
     }
 
-    /// <summary>Puts in what all candidates have in common; the only one is a finished word.</summary>
-    /// <param name="start">Where the word begins that stands before the cursor.</param>
-    /// <param name="candidates">What could stand there, as it would be typed.</param>
+    /// <summary>
+    /// Extends the word to the candidates' common prefix. A single candidate is completed and followed by a space.
+    /// </summary>
+    /// <param name="start">The start of the word before the cursor.</param>
+    /// <param name="candidates">The possible completions, quoted as they would be typed.</param>
     public void Complete(int start, IReadOnlyList<string> candidates)
     {
         if (candidates.Count == 0)
@@ -120,7 +124,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         var isMore = word.Length > Cursor - start || candidates.Count == 1;
         if (isMore && Text.Length - (Cursor - start) + word.Length <= CharactersMax)
         {
-            // A space that stands behind the cursor already is not doubled.
+            // Do not duplicate a space that already follows the cursor.
             var rest = Text[Cursor..];
             var isSpaced = candidates.Count == 1 && rest.StartsWith(' ');
             Text = Text[..start] + word + (isSpaced ? rest[1..] : rest);
@@ -163,7 +167,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
                 Cursor = key.Key is ConsoleKey.B ? WordBefore() : WordAfter();
                 break;
             default:
-                // Both together is how some keyboards type characters such as @ and {.
+                // Accept Ctrl+Alt (AltGr), which some keyboards need for characters such as @ and {.
                 if (isAlt == isControl && !char.IsControl(key.KeyChar))
                 {
                     Insert(key.KeyChar.ToString());
@@ -211,7 +215,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
                 _sought = "";
                 break;
             default:
-                break; // Unknown ones must not end up in a value.
+                break; // Ignore other control keys, so that they do not end up in a value.
         }
     }
 
@@ -226,7 +230,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         Cursor = start;
         if (Text.Length == 0)
         {
-            _tooLongEntry = -1; // Whoever empties the line begins a new one.
+            _tooLongEntry = -1; // An emptied line counts as a new one.
         }
     }
 
@@ -244,7 +248,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
 
         if (_tooLongEntry != history.Count)
         {
-            _tooLongEntry = -1; // What was changed in an earlier line is gone with leaving it.
+            _tooLongEntry = -1; // Edits to a recalled line are discarded when it is left.
         }
 
         _entry = entry;
@@ -253,9 +257,10 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
     }
 
     /// <summary>
-    /// Ctrl-R: each letter narrows, Ctrl-R again goes further back, any other key takes what was found.
+    /// Handles a key during a Ctrl-R search. A character narrows the search, Ctrl-R finds an older match, Ctrl-G or
+    /// Ctrl-C cancels, and most other keys accept the match.
     /// </summary>
-    /// <returns>Whether the search goes on.</returns>
+    /// <returns>Whether the search consumed the key.</returns>
     private bool Search(ConsoleKeyInfo key, bool isControl)
     {
         var sought = _sought ?? "";
@@ -300,12 +305,14 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         }
     }
 
-    /// <summary>A letter with its accents, or an emoji, is one step.</summary>
+    /// <summary>
+    /// The cursor position one grapheme to the right. An accented letter or an emoji is one grapheme.
+    /// </summary>
     private int After() => Cursor + StringInfo.GetNextTextElementLength(Text.AsSpan(Cursor));
 
     private int Before()
     {
-        // An element is short: beginning a little earlier finds its border without reading a long line from the start.
+        // Graphemes are short, so scanning from a little before the cursor finds the previous boundary.
         const int ElementMax = 64;
         var at = Math.Max(0, Cursor - ElementMax);
         var before = at;

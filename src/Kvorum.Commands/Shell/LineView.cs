@@ -4,20 +4,20 @@ using System.Text;
 namespace Kvorum.Commands.Shell;
 
 /// <summary>
-/// Draws a line that is edited: breaks it into rows by itself, because terminals differ in what they do at their right
-/// edge, and remembers where it left the cursor. What it returns is for the terminal; it writes nothing.
+/// Builds the terminal output for the line being edited, and tracks the cursor's row. It wraps rows itself, because
+/// terminals behave differently at the right margin.
 /// </summary>
 internal sealed class LineView
 {
-    /// <summary>Narrower terminals get rows of this width and do what they can.</summary>
+    /// <summary>The minimum row width, which is used even on a narrower terminal.</summary>
     private const int ColumnsMin = 4;
 
     private int _cursorRow;
     private bool _isAtNewRow;
 
-    /// <summary>Puts the line in the place of the one drawn before.</summary>
+    /// <summary>Returns the output that replaces the previously drawn line.</summary>
     /// <param name="columns">The width of the terminal, in cells.</param>
-    /// <param name="rowsMax">Its height: of a longer line it shows the part with the cursor.</param>
+    /// <param name="rowsMax">The terminal's height. A taller line is scrolled to show the cursor.</param>
     public string Draw(string prompt, string text, int cursor, int columns, int rowsMax)
     {
         var (rows, cursorRow, cursorColumn) = Layout(prompt, text, cursor, Math.Max(ColumnsMin, columns));
@@ -33,15 +33,15 @@ internal sealed class LineView
         return output.ToString();
     }
 
-    /// <summary>The line is done and stays; what is written next stands below it.</summary>
-    /// <remarks>Draw it with the cursor at its end before.</remarks>
+    /// <summary>Returns the output that moves below the finished line.</summary>
+    /// <remarks>First draw the line with the cursor at its end.</remarks>
     public string Leave()
     {
         _cursorRow = 0;
-        return _isAtNewRow ? "" : "\r\n"; // The text fills its last row.
+        return _isAtNewRow ? "" : "\r\n"; // A full last row has already wrapped.
     }
 
-    /// <summary>An empty screen, on which the next line is drawn at the top.</summary>
+    /// <summary>Returns the output that clears the screen and moves the cursor to the top.</summary>
     public string ClearScreen()
     {
         _cursorRow = 0;
@@ -73,7 +73,7 @@ internal sealed class LineView
         var (column, cursorRow, cursorColumn) = (0, 0, 0);
         for (var at = 0; at <= whole.Length;)
         {
-            // At the end stands a place for the next character: the cursor must not hang at the right edge.
+            // Reserve a cell after the text, so that the cursor never lies beyond the right margin.
             var length = at < whole.Length ? StringInfo.GetNextTextElementLength(whole.AsSpan(at)) : 1;
             var shown = at < whole.Length ? Shown(whole, at, length) : "";
             var cells = at < whole.Length ? ShownText.CellsOf(shown) : 1;
@@ -99,7 +99,7 @@ internal sealed class LineView
     }
 
     /// <summary>
-    /// Half of a character, while its other half is on the way, and controls are no text to a terminal.
+    /// Returns a grapheme for display. A tab becomes a space, and a control character or lone surrogate becomes '?'.
     /// </summary>
     private static string Shown(string whole, int at, int length) =>
         whole[at] == '\t' ? " "

@@ -2,13 +2,15 @@ using System.Text;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>The lines of a script as they arrive, whatever their line endings.</summary>
-/// <param name="encoding">Applies unless a byte order mark names another.</param>
+/// <summary>Reads a script line by line as it arrives, with any kind of line ending.</summary>
+/// <param name="encoding">The encoding to use if there is no byte order mark.</param>
 internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposable
 {
     private const int LineLengthMax = 8 * 1024 * 1024;
 
-    /// <summary>Stands for undecodable bytes. Unlike U+FFFD it is a noncharacter, which no text contains.</summary>
+    /// <summary>
+    /// The replacement for undecodable bytes. Unlike U+FFFD, it is a noncharacter, which valid text lacks.
+    /// </summary>
     private const char Invalid = '\uFFFF';
 
     private readonly StreamReader _reader = new(input, Encoding.GetEncoding(
@@ -17,7 +19,7 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
     private int _number = 1;
 
     /// <summary>The next line, empty for a comment; null after the last.</summary>
-    /// <exception cref="UsageException">It is longer than any command, or in another encoding.</exception>
+    /// <exception cref="UsageException">The line is too long or has the wrong encoding.</exception>
     public string? ReadLine()
     {
         var line = new StringBuilder();
@@ -52,7 +54,10 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
 
     public void Dispose() => _reader.Dispose();
 
-    /// <summary>Concatenated files have byte order marks in the middle.</summary>
+    /// <summary>
+    /// Trims a line, or empties a comment. It also removes a byte order mark, which concatenated files have on later
+    /// lines.
+    /// </summary>
     private static string CommandOf(StringBuilder line) =>
         line.ToString().TrimStart('\uFEFF', ' ', '\t') is not ['#', ..] and var text ? text.TrimEnd('\r') : "";
 }

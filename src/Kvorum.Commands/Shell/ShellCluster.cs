@@ -6,12 +6,14 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Commands.Shell;
 
 /// <summary>
-/// The nodes as the shell knows them. It learns of all from those it was told, so that a call finds another one when
-/// one dies, and looks again when none answers.
+/// The shell's connections to a cluster. It discovers all members from the given endpoints for failover, and repeats
+/// the discovery when none responds.
 /// </summary>
 internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : IDisposable
 {
-    /// <summary>For what is said beside an answer: a node that hangs must not hold up a prompt for long.</summary>
+    /// <summary>
+    /// The timeout of status queries. It is short, so that a hung node does not delay the prompt for long.
+    /// </summary>
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(2);
 
     /// <summary>How long the node chosen by 'use' may take before the others are asked.</summary>
@@ -22,13 +24,13 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     private Uri[] _endpoints = [];
     private KvorumClient? _all;
 
-    /// <summary>As it was when it was last asked for.</summary>
+    /// <summary>The result of the latest discovery.</summary>
     public ClusterView View { get; private set; } = new([], null);
 
     /// <summary>The node all calls go to; null for any.</summary>
     public string? Used { get; private set; }
 
-    /// <summary>Asks all nodes how they are, and notes where they are.</summary>
+    /// <summary>Fetches the status of all nodes, and records newly discovered endpoints.</summary>
     public async Task<ClusterView> FindAsync(CancellationToken cancel)
     {
         var known = _endpoints.Length > 0 ? _endpoints : _given;
@@ -46,13 +48,15 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
         return View = view;
     }
 
-    /// <summary>For display: also the status of nodes that only another node can reach.</summary>
+    /// <summary>
+    /// Fetches the status for display, including relayed reports of nodes that only another node can reach.
+    /// </summary>
     public async Task<ClusterView> StatusAsync(CancellationToken cancel) =>
         await RelayedStatus.AddAsync(await FindAsync(cancel).ConfigureAwait(false), All(), AskMax, cancel)
             .ConfigureAwait(false);
 
-    /// <summary>Sends what follows to one node.</summary>
-    /// <returns>False when no node of that name answers.</returns>
+    /// <summary>Directs later calls to the named node, or to any node if the name is null.</summary>
+    /// <returns>False if no node of that name responds.</returns>
     public async Task<bool> UseAsync(string? name, CancellationToken cancel)
     {
         var view = name is null ? View : await FindAsync(cancel).ConfigureAwait(false);
@@ -66,8 +70,8 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     }
 
     /// <summary>
-    /// Makes a call. When surely nothing was changed because nobody could serve it, it is made again: by all nodes
-    /// instead of the one in use, or by those that were found meanwhile.
+    /// Makes a call. If it fails as unavailable, which guarantees that it had no effect, it is retried on all nodes
+    /// instead of the selected one, and then on newly discovered nodes.
     /// </summary>
     public async Task<T> CallAsync<T>(Func<KvorumClient, Task<T>> call, CancellationToken cancel)
     {
@@ -102,14 +106,14 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
         }
     }
 
-    /// <summary>Connections to all nodes; each call finds one that serves it.</summary>
+    /// <summary>The shared client, which fails over between all known nodes.</summary>
     public KvorumClient All() => _all ??= Open();
 
-    /// <summary>The same, owned by the caller.</summary>
+    /// <summary>Creates a client for all known nodes, which the caller must dispose.</summary>
     public KvorumClient Open() =>
         options.Open(parsed, _endpoints.Length > 0 ? _endpoints : _given, options.Timeout(parsed));
 
-    /// <summary>Connections to one node only.</summary>
+    /// <summary>Returns a cached client that uses only the given node.</summary>
     public KvorumClient Alone(NodeReport node)
     {
         var endpoint = node.Endpoint ?? throw new ArgumentException("Expected a node with a client URL.", nameof(node));

@@ -3,7 +3,7 @@ using Kvorum.Commands.Client;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>'kvorum shell': commands typed one after another.</summary>
+/// <summary>'kvorum shell': runs commands interactively or from a pipe.</summary>
 internal static class ShellCommand
 {
     public static Command Create()

@@ -1,8 +1,8 @@
 namespace Kvorum.Commands.Shell;
 
-/// <summary>What could stand where Tab was pressed.</summary>
-/// <param name="Start">Where the word begins that is being typed.</param>
-/// <param name="Begun">What there is of it, without quotes.</param>
+/// <summary>The word that Tab should complete.</summary>
+/// <param name="Start">The index in the line at which the word starts.</param>
+/// <param name="Begun">The part of the word typed so far, without quotes.</param>
 internal readonly record struct ShellCompletion(WordKind Kind, int Start, string Begun, bool IsQuoted)
 {
     /// <param name="before">The line up to the cursor.</param>
@@ -21,7 +21,7 @@ internal readonly record struct ShellCompletion(WordKind Kind, int Start, string
         return new ShellCompletion(kind, typed.Start, typed.Text, typed.IsQuoted);
     }
 
-    /// <summary>Those names that begin so, as they must be typed.</summary>
+    /// <summary>Returns the names that start with the typed text, quoted where necessary.</summary>
     public IReadOnlyList<string> Candidates(IEnumerable<string> names)
     {
         var begun = Begun;

@@ -5,19 +5,19 @@ using Kvorum.Commands.Locks;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>The locks that a shell holds, until 'unlock' or its end.</summary>
+/// <summary>The locks that a shell holds. They are released by 'unlock' or when the shell exits.</summary>
 internal sealed class ShellLocks(ShellCluster cluster) : IAsyncDisposable
 {
     private const int LocksMax = 100;
 
     private readonly Dictionary<string, (HeldLock Lock, CancellationTokenRegistration Warning)> _held = [];
 
-    /// <summary>Its own, because the shell replaces its client when it discovers nodes.</summary>
+    /// <summary>A separate client for the locks, because the shell replaces its own when it discovers nodes.</summary>
     private KvorumClient? _client;
 
     public async Task<int> LockAsync(string name, CancellationToken cancel)
     {
-        if (LockVerbs.IsList(name) && !Console.IsInputRedirected) // A script means the lock of that name.
+        if (LockVerbs.IsList(name) && !Console.IsInputRedirected) // In a script it is a lock's name.
         {
             _client ??= cluster.Open();
             return await ListingCommands.LocksAsync(_client, new(""), OutputFormat.Table, cancel).ConfigureAwait(false);

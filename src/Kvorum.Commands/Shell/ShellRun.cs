@@ -4,7 +4,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>The shell from its first line to its last: at a terminal, or with lines from a pipe or file.</summary>
+/// <summary>The shell's main loop, which reads lines from a terminal, a pipe or a file.</summary>
 internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command root)
 {
     private const int CandidatesMax = 100;
@@ -13,14 +13,12 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
 
     private readonly ShellSession _session = new(cluster, locks, root);
 
-    /// <summary>Lines are edited here, so the terminal must move its cursor when told to.</summary>
+    /// <summary>Whether input and output are a terminal with cursor movement, which the line editor needs.</summary>
     public static bool HasTerminal =>
         !Console.IsInputRedirected && !Console.IsOutputRedirected
         && Environment.GetEnvironmentVariable("TERM") is not "dumb";
 
-    /// <summary>
-    /// Asks for lines until the user has no more. What fails is told, and the next line is asked for.
-    /// </summary>
+    /// <summary>Prompts for lines until the user quits. An error is printed and does not end the loop.</summary>
     public async Task<int> TalkAsync(History history, CancellationToken cancel)
     {
         await GreetAsync(cancel).ConfigureAwait(false);
@@ -45,11 +43,11 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
     }
 
     /// <summary>Runs all lines, without a prompt.</summary>
-    /// <returns>The code of the first line that failed.</returns>
+    /// <returns>The exit code of the first line that failed, or 0.</returns>
     public async Task<int> RunAllAsync(ScriptReader script, CancellationToken cancel)
     {
         var code = ExitCode.Done;
-        await cluster.FindAsync(cancel).ConfigureAwait(false); // So that it does not matter which node dies.
+        await cluster.FindAsync(cancel).ConfigureAwait(false); // Discover all nodes, for failover.
         while (!_session.IsOver && script.ReadLine() is { } line)
         {
             var result = await _session.RunAsync(line, cancel).ConfigureAwait(false);
@@ -61,7 +59,7 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
 
     private string Prompt => cluster.Used is { } node ? $"[{node}] >> " : "[? or 'help'] >> ";
 
-    /// <summary>Runs a line that Ctrl-C ends, and not the shell with it.</summary>
+    /// <summary>Runs one line. Ctrl-C cancels that line without ending the shell.</summary>
     private async Task RunAsync(string line, CancellationToken cancel)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel);
@@ -88,7 +86,9 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
         ErrorText.SuggestIfAllRefused(view.Nodes.Select(node => node.Causes));
     }
 
-    /// <summary>For Tab. Without an answer in time there is nothing to choose from.</summary>
+    /// <summary>
+    /// Returns the candidates for Tab completion. There are none if the cluster does not respond in time.
+    /// </summary>
     private IEnumerable<string> NamesOf(ShellCompletion place) => place.Kind switch
     {
         WordKind.Command => ShellVerb.All.Select(verb => verb.Name),
@@ -100,7 +100,8 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
     private IReadOnlyList<string> Names(ShellCompletion place) => [.. NamesOf(place)];
 
     /// <summary>
-    /// Keys in their order and, when there are too many, the last one: so what all have in common is right.
+    /// Lists the first keys with a prefix. If there are more, it adds the last key, so that the common prefix of the
+    /// result is that of all matching keys.
     /// </summary>
     private async Task<IReadOnlyList<string>> KeysAsync(string prefix)
     {

@@ -10,7 +10,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>Carries out the lines of a shell.</summary>
+/// <summary>Executes the shell's commands.</summary>
 internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Command root)
 {
     private const int DumpKeysUsual = 1_000;
@@ -19,11 +19,11 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private const int EchoCellsMax = 200;
     private const string AnyNode = "all";
 
-    /// <summary>The user has asked for the end.</summary>
+    /// <summary>Whether the user has entered 'quit'.</summary>
     public bool IsOver { get; private set; }
 
-    /// <summary>Runs one line; what goes wrong is told and is no reason to stop.</summary>
-    /// <param name="cancel">Fires when the user does not want to wait any longer.</param>
+    /// <summary>Runs one line. Usage and cluster errors are printed instead of thrown.</summary>
+    /// <param name="cancel">Cancelled when the user presses Ctrl-C.</param>
     /// <returns>A code of <see cref="ExitCode"/>.</returns>
     public async Task<int> RunAsync(string line, CancellationToken cancel)
     {
@@ -208,7 +208,9 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
         Console.WriteLine(dump.Summary());
     }
 
-    /// <summary>On any node, also while one is in use: a watch goes from node to node by itself.</summary>
+    /// <summary>
+    /// Prints changes until Ctrl-C. It ignores 'use NODE', because a watch fails over between nodes itself.
+    /// </summary>
     private async Task<int> WatchAsync(string prefix, CancellationToken cancel)
     {
         if (!(await cluster.FindAsync(cancel).ConfigureAwait(false)).Answered.Any())
@@ -300,7 +302,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
 
     private static string Shown(Bytes bytes) => ShownText.Of(bytes.Span);
 
-    /// <summary>Enough of a value to see which one it was.</summary>
+    /// <summary>Shortens a value for a confirmation message.</summary>
     private static string Brief(string value) => ShownText.Fit(Shown(value), EchoCellsMax);
 
     private static int Say(string text)
@@ -309,7 +311,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
         return ExitCode.Done;
     }
 
-    /// <summary>An answer, not a failure to answer; a script tells it by the code.</summary>
+    /// <summary>Reports a missing key on stdout, because it is a result. Scripts can check the exit code.</summary>
     private static int Missing(string key)
     {
         Console.WriteLine($"Key {Shown(key)} not found in store");

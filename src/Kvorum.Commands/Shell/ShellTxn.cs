@@ -6,7 +6,7 @@ namespace Kvorum.Commands.Shell;
 /// <summary>A transaction on one line: JSON, or the lines of 'kvorum txn' joined by if, and, then and else.</summary>
 internal static class ShellTxn
 {
-    /// <exception cref="UsageException">It is malformed.</exception>
+    /// <exception cref="UsageException">The transaction is malformed.</exception>
     public static TxnPlan Read(string line, CommandWord[] words)
     {
         var text = words is [{ Text: ['{', ..] } json] ? json.Text : Lines(line, words);
@@ -16,7 +16,7 @@ internal static class ShellTxn
         }
         catch (UsageException e)
         {
-            // The position refers to text that the user did not type.
+            // Omit the line and column, which refer to the generated text.
             throw new UsageException($"txn: {e.Problem ?? e.Message}");
         }
     }

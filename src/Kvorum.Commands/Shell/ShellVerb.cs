@@ -9,10 +9,10 @@ internal enum WordKind
     Node = 3,
 }
 
-/// <summary>A command of the shell as its users see it.</summary>
-/// <param name="Arguments">As help shows them.</param>
-/// <param name="ArgumentsMin">Fewer words after the name are refused.</param>
-/// <param name="ArgumentsMax">More are, too.</param>
+/// <summary>A shell command's syntax and help.</summary>
+/// <param name="Arguments">The arguments as 'help' shows them.</param>
+/// <param name="ArgumentsMin">The minimum number of arguments.</param>
+/// <param name="ArgumentsMax">The maximum number of arguments.</param>
 internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin, int ArgumentsMax, string Does)
 {
     private static readonly ShellVerb[] Verbs =
@@ -112,7 +112,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
 
     public IReadOnlyList<string> Aliases { get; init; } = [];
 
-    /// <summary>What its first argument is.</summary>
+    /// <summary>The kind of the first argument, for Tab completion.</summary>
     public WordKind Completes { get; init; }
 
     public IReadOnlyList<string> Notes { get; init; } = [];
@@ -124,7 +124,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
 
     public string Usage => $"{Name} {Arguments}{(Option is null ? "" : $" [{Option}]")}".TrimEnd();
 
-    /// <summary>By name or alias, in any case; null when there is none.</summary>
+    /// <summary>Finds a command by name or alias, ignoring case; null if there is none.</summary>
     public static ShellVerb? Find(string name) => Array.Find(Verbs, verb =>
         verb.Name.Equals(name, StringComparison.OrdinalIgnoreCase)
         || verb.Aliases.Contains(name, StringComparer.OrdinalIgnoreCase));
@@ -143,7 +143,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
         _ => Suggestion.Nearest(name, Verbs.SelectMany(verb => verb.Aliases.Prepend(verb.Name))),
     } is { } meant ? $" Did you mean '{meant}'?" : "";
 
-    /// <summary>Takes <see cref="Option"/> out. Words that are needed as arguments are never an option.</summary>
+    /// <summary>Removes <see cref="Option"/> from the words, unless too few arguments would remain.</summary>
     /// <returns>The option's value, its name if it takes none, or null if it is absent.</returns>
     public string? TakeOption(List<CommandWord> words)
     {
@@ -159,7 +159,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
         return value;
     }
 
-    /// <summary>What is wrong with so many words after the name; null when nothing is.</summary>
+    /// <summary>Returns the error message for a wrong number of arguments; null if the number is valid.</summary>
     public string? Misfit(int count)
     {
         if (count >= ArgumentsMin && count <= ArgumentsMax)

@@ -2,17 +2,17 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>What one node has, by its own word.</summary>
-/// <param name="Page">Null when it did not answer.</param>
-/// <param name="Problem">Why not.</param>
+/// <summary>The keys that one node returned from a local read.</summary>
+/// <param name="Page">Null if the read failed.</param>
+/// <param name="Problem">The reason for the failure.</param>
 internal sealed record NodeCopy(string Node, KeyPage? Page, string? Problem = null);
 
-/// <summary>A key on all nodes.</summary>
+/// <summary>One key and its value on each node.</summary>
 /// <param name="Values">By node, in the order of the copies; null where there is no such key.</param>
 internal sealed record DumpRow(Bytes Key, IReadOnlyList<Bytes?> Values, bool Differs);
 
-/// <summary>The copies of some nodes side by side.</summary>
-/// <param name="Copies">Those that can be compared.</param>
+/// <summary>A side-by-side comparison of the nodes' local keys, for 'dump'.</summary>
+/// <param name="Copies">The copies of the nodes that responded.</param>
 /// <param name="HasMore">There are keys after the last row.</param>
 internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<DumpRow> Rows, bool HasMore)
 {
@@ -21,7 +21,7 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
         NodeCopy[] found = [.. copies.Where(copy => copy.Page is not null)];
         KeyPage[] pages = [.. found.Select(copy => copy.Page).OfType<KeyPage>()];
 
-        // A page that was cut says nothing about the keys behind its last one.
+        // Compare only up to the lowest last key of the truncated pages, because later keys are unknown there.
         var cut = pages.Where(page => page is { HasMore: true, Items.Count: > 0 });
         Bytes[] ends = [.. cut.Select(page => page.Items[^1].Key)];
         var values = new SortedDictionary<Bytes, Bytes?[]>();
@@ -44,7 +44,9 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
             ends.Length > 0);
     }
 
-    /// <summary>One sentence for people: whether the copies are alike, and if not, whether time will help.</summary>
+    /// <summary>
+    /// Returns a sentence that says whether the copies are equal and, if not, whether lag may explain it.
+    /// </summary>
     public string Summary()
     {
         var nodes = string.Join(", ", Copies.Select(copy => copy.Node));

@@ -2,15 +2,15 @@ using System.Text;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>Reads lines from a terminal: keys go to the editor, what it has made of them to the screen.</summary>
-/// <param name="complete">What could stand at the cursor, from the line up to it.</param>
+/// <summary>Reads lines from a terminal: passes key presses to the line editor and draws the edited line.</summary>
+/// <param name="complete">Returns the candidates for Tab completion.</param>
 internal sealed class TerminalInput(
     History history, Func<ShellCompletion, IReadOnlyList<string>> complete)
 {
-    /// <summary>As a key it is Ctrl-D, with a name.</summary>
+    /// <summary>The EOT character. A typed Ctrl-D is different: it also has a <see cref="ConsoleKey"/>.</summary>
     private const char EndOfInput = '\u0004';
 
-    /// <summary>Asks the terminal to say what is pasted: a Tab in a value is a character then, and no wish.</summary>
+    /// <summary>Enables bracketed paste, so that a pasted Tab is inserted and does not start completion.</summary>
     private const string TellPastes = "\u001b[?2004h";
 
     private const string TellPastesNoMore = "\u001b[?2004l";
@@ -20,13 +20,13 @@ internal sealed class TerminalInput(
     private readonly LineView _view = new();
     private bool _isPasting;
 
-    /// <summary>Some terminals do not tell their size: then it is what terminals have had for long.</summary>
+    /// <summary>The terminal's width, or 80 if it does not report its size.</summary>
     private static int Columns => Console.WindowWidth is > 0 and var columns ? columns : 80;
 
     private static int Rows => Console.WindowHeight is > 0 and var rows ? rows : 24;
 
     /// <summary>Waits for a line.</summary>
-    /// <returns>Null when no more lines come.</returns>
+    /// <returns>Null at the end of input.</returns>
     public string? Read(string prompt)
     {
         try
@@ -57,7 +57,7 @@ internal sealed class TerminalInput(
                 var key = Console.ReadKey(intercept: true);
                 if (key is { Key: ConsoleKey.None, KeyChar: '\0' or EndOfInput })
                 {
-                    return null; // So the runtime tells that the terminal is gone, again and again.
+                    return null; // The runtime returns this forever once the terminal is closed.
                 }
 
                 if (key.Key is ConsoleKey.Escape && Console.KeyAvailable)
@@ -105,8 +105,8 @@ internal sealed class TerminalInput(
         }
     }
 
-    /// <summary>Ends the line on the screen.</summary>
-    /// <returns>Null when it is too long to be run.</returns>
+    /// <summary>Draws the finished line and moves the cursor below it.</summary>
+    /// <returns>The line, or null if it is too long to run.</returns>
     private string? Leave(string prompt, LineEditor editor)
     {
         Draw(prompt, editor, editor.Text.Length);
@@ -154,8 +154,8 @@ internal sealed class TerminalInput(
     }
 
     /// <summary>
-    /// What the runtime does not know comes as Escape and letters: digits and semicolons up to the letter or tilde that
-    /// ends it (ECMA-48, control sequences). They are no text.
+    /// Consumes an ECMA-48 control sequence up to its final letter or tilde, so that it is not inserted as text. The
+    /// runtime delivers sequences that it does not recognise as Escape followed by characters.
     /// </summary>
     private static string ReadSequence()
     {

@@ -4,16 +4,16 @@ using System.Text.Json;
 
 namespace Kvorum.Commands.Transactions;
 
-/// <summary>A value of a JSON text that knows where it stands, so that a message can tell.</summary>
-/// <param name="Offset">In bytes.</param>
-/// <param name="Text">Of a string, a number or a word such as true.</param>
-/// <param name="Members">Of an object, in their order.</param>
-/// <param name="Items">Of an array.</param>
+/// <summary>A JSON value with its position in the input, for error messages.</summary>
+/// <param name="Offset">The byte offset of the value in the input.</param>
+/// <param name="Text">The text of a string, a number or a literal such as true.</param>
+/// <param name="Members">The members of an object, in order.</param>
+/// <param name="Items">The items of an array.</param>
 internal sealed record JsonValue(
     byte[] Json, int Offset, JsonTokenType Kind, string Text, IReadOnlyList<(string Name, JsonValue Value)> Members,
     IReadOnlyList<JsonValue> Items)
 {
-    /// <exception cref="UsageException">It is no JSON.</exception>
+    /// <exception cref="UsageException">The input is not valid JSON.</exception>
     public static JsonValue Parse(byte[] json)
     {
         var reader = new Utf8JsonReader(
@@ -22,10 +22,10 @@ internal sealed record JsonValue(
         {
             reader.Read();
             var value = Read(json, ref reader);
-            reader.Read(); // Whatever comes behind it.
+            reader.Read(); // Throws if more text follows the value.
             return value;
         }
-        catch (InvalidOperationException) // A string that is no text, such as half of a pair of \u escapes.
+        catch (InvalidOperationException) // Invalid Unicode, such as an unpaired surrogate escape.
         {
             throw Wrong(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
         }
@@ -45,7 +45,7 @@ internal sealed record JsonValue(
     /// <summary>The member of that name; null when there is none.</summary>
     public JsonValue? Find(string name) => Members.FirstOrDefault(member => member.Name == name).Value;
 
-    /// <summary>An object with these members alone.</summary>
+    /// <summary>Throws unless this is an object that has only these members, each at most once.</summary>
     public JsonValue WithOnly(params ReadOnlySpan<string> names)
     {
         var list = string.Join(", ", names);
@@ -83,7 +83,7 @@ internal sealed record JsonValue(
             ? number
             : throw Wrong($"a whole number of {min} or more");
 
-    /// <summary>A string, or <c>{"base64": "…"}</c> for bytes that are no text.</summary>
+    /// <summary>Decodes a string, or <c>{"base64": "…"}</c> for binary data.</summary>
     public byte[] ToBytes()
     {
         if (Kind is JsonTokenType.String)
@@ -148,7 +148,7 @@ internal sealed record JsonValue(
         }
     }
 
-    /// <summary>The framework's words without its own account of the place, which counts from 0.</summary>
+    /// <summary>Removes the zero-based line and column from a <see cref="JsonException"/> message.</summary>
     private static string Sentence(string message)
     {
         var end = message.IndexOf(" LineNumber:", StringComparison.Ordinal);

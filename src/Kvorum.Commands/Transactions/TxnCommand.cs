@@ -36,7 +36,9 @@ internal static class TxnCommand
         });
     }
 
-    /// <summary>A brace or a comment at the beginning makes it JSON: no condition and no step begins so.</summary>
+    /// <summary>
+    /// Parses a transaction: as JSON if it starts with a brace or a comment, otherwise in etcdctl's format.
+    /// </summary>
     public static TxnPlan Read(byte[] input)
     {
         string text;

@@ -5,11 +5,11 @@ using Kvorum.Commands.Keys;
 namespace Kvorum.Commands.Transactions;
 
 /// <summary>
-/// Reads a transaction as POST /v1/txn takes it (docs/http-api.md), without "append" and with leases.
+/// Parses a transaction in the format of POST /v1/txn (docs/http-api.md), without "append" and with leases.
 /// </summary>
 internal static class TxnJson
 {
-    /// <exception cref="UsageException">It is none; the message says where and what was expected.</exception>
+    /// <exception cref="UsageException">The input is invalid; the message gives the position.</exception>
     public static TxnPlan Read(byte[] json)
     {
         var root = JsonValue.Parse(json).WithOnly("compare", "then", "else");
@@ -69,7 +69,7 @@ internal static class TxnJson
 
         return new TxnStep(
             name == "get" ? TxnStepKind.Get : TxnStepKind.Delete,
-            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // One of them is there.
+            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // Exactly one of the two is set.
             IsPrefix: prefix is not null)
         {
             Limit = what.Find("limit")?.ToNumber(1),

@@ -2,11 +2,11 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Transactions;
 
-/// <summary>What both forms of a transaction share: where something is wrong, and how conditions are made.</summary>
+/// <summary>Syntax errors and comparison operators, shared by the text and JSON transaction parsers.</summary>
 internal static class TxnPlace
 {
-    /// <param name="before">All text in front of what is wrong.</param>
-    /// <param name="hint">Follows what was expected, but only for stdin.</param>
+    /// <param name="before">The input up to the error.</param>
+    /// <param name="hint">Added to the message for stdin, but not to the one that the shell shows.</param>
     public static UsageException Wrong(ReadOnlySpan<char> before, string expected, string found, string hint = "")
     {
         var line = before.Count('\n') + 1;

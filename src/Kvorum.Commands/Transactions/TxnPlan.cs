@@ -3,7 +3,7 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Transactions;
 
-/// <summary>A transaction as it was read from stdin.</summary>
+/// <summary>A parsed transaction.</summary>
 internal sealed record TxnPlan(
     IReadOnlyList<Condition> If, IReadOnlyList<TxnStep> Then, IReadOnlyList<TxnStep> Else)
 {
@@ -21,19 +21,19 @@ internal enum TxnStepKind
 }
 
 /// <summary>One read or write.</summary>
-/// <param name="Key">The key; with <paramref name="IsPrefix"/> what the keys begin with.</param>
+/// <param name="Key">The key, or the prefix if <paramref name="IsPrefix"/> is set.</param>
 internal sealed record TxnStep(TxnStepKind Kind, Bytes Key, bool IsPrefix)
 {
-    /// <summary>Of a put.</summary>
+    /// <summary>The value that a put writes.</summary>
     public Bytes Value { get; init; }
 
-    /// <summary>Of a put; 0 for none.</summary>
+    /// <summary>The lease of a put; 0 for none.</summary>
     public long LeaseId { get; init; }
 
-    /// <summary>Of a get; null for all.</summary>
+    /// <summary>The maximum number of keys that a get returns; null for all.</summary>
     public long? Limit { get; init; }
 
-    /// <summary>Of a get.</summary>
+    /// <summary>Whether a get omits the values.</summary>
     public bool IsKeysOnly { get; init; }
 
     public string Name => Kind switch

@@ -6,8 +6,8 @@ using Kvorum.Commands.Keys;
 namespace Kvorum.Commands.Transactions;
 
 /// <summary>
-/// Reads a transaction as etcdctl takes it: conditions, steps if all hold, steps otherwise; a line for each, and a
-/// blank line behind each part.
+/// Parses a transaction in etcdctl's format: conditions, success operations and failure operations, one per line, with
+/// a blank line after each part.
 /// </summary>
 internal sealed class TxnText
 {
@@ -20,7 +20,7 @@ internal sealed class TxnText
 
     private bool IsAtLineEnd => IsAtEnd || _text[_at] is '\n' or '\r';
 
-    /// <exception cref="UsageException">It is none; the message says where and what was expected.</exception>
+    /// <exception cref="UsageException">The input is invalid; the message gives the position.</exception>
     public static TxnPlan Read(string text)
     {
         var reader = new TxnText(text);
@@ -57,7 +57,10 @@ internal sealed class TxnText
         return items;
     }
 
-    /// <summary>mod("key") > "0"; also create, version, value and lease, and etcdctl's short names of them.</summary>
+    /// <summary>
+    /// Reads a condition such as mod("key") > "0". The other targets are create, version, value and lease; etcdctl's
+    /// abbreviations work too.
+    /// </summary>
     private Condition ReadCondition()
     {
         var start = _at;
@@ -121,7 +124,7 @@ internal sealed class TxnText
             }
             else if (word == "--")
             {
-                hasFlags = false; // What begins with a dash now is a value.
+                hasFlags = false; // Later words are arguments even if they start with "--".
             }
             else
             {
@@ -162,7 +165,8 @@ internal sealed class TxnText
     }
 
     /// <summary>
-    /// One word: parts in double quotes with escapes, parts in single quotes as they are, the rest up to a space.
+    /// Reads one word, up to an unquoted <paramref name="end"/>. Double quotes allow escapes; single quotes are
+    /// literal.
     /// </summary>
     private Bytes ReadWord(char end = ' ')
     {
@@ -280,7 +284,7 @@ internal sealed class TxnText
         }
     }
 
-    /// <summary>What stands there, for a message.</summary>
+    /// <summary>Quotes the rest of the line for an error message.</summary>
     private string Rest(int? start = null)
     {
         const int LengthMax = 40;

@@ -10,20 +10,25 @@ namespace Kvorum.Commands.Undo;
 /// </summary>
 internal sealed partial class ItemOrder
 {
-    /// <summary>By collection. An item that the undo writes has no present place.</summary>
+    /// <summary>
+    /// The past and current positions of each collection's items. A missing item has no current position.
+    /// </summary>
     private readonly Dictionary<Bytes, List<(ListPosition Then, ListPosition? Now)>> _items = [];
 
-    /// <summary>By collection, the past place of the first item that cannot stay where it is.</summary>
+    /// <summary>For each collection, the past position of the first item that must be recreated or moved.</summary>
     private readonly Dictionary<Bytes, ListPosition> _firstDisplaced = [];
 
     /// <summary>Whether the key is one of etcd's Queue recipe, which ends in the Unix time in nanoseconds.</summary>
     public static bool IsOfEtcd(Bytes key) => EtcdItem().IsMatch(NameOf(key));
 
-    /// <summary>etcd's queue takes the oldest modification; everything else, including locks, the oldest key.</summary>
+    /// <summary>
+    /// Returns an item's position. etcd's queue orders by modification revision; everything else, including locks,
+    /// orders by creation.
+    /// </summary>
     public static ListPosition PlaceOf(KeyValue item) =>
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
-    /// <summary>The place among the items of one revision; 0 for other keys.</summary>
+    /// <summary>Returns an item's index among those created in one revision; 0 for other keys.</summary>
     public static int IndexOf(Bytes key) =>
         NameOf(key) is var name && KvorumItem().IsMatch(name) ? Convert.ToInt32(name[^4..], 16) : 0;
 
@@ -52,7 +57,7 @@ internal sealed partial class ItemOrder
         items.Add((PlaceOf(then), now is null ? null : PlaceOf(IsOfEtcd(then.Key) ? then : now)));
     }
 
-    /// <summary>Call it after the last <see cref="Add"/>.</summary>
+    /// <summary>Finds each collection's first displaced item. Call it after the last <see cref="Add"/>.</summary>
     /// <returns>Whether any item is out of order or follows one that is.</returns>
     public bool FindDisplaced()
     {
@@ -73,7 +78,10 @@ internal sealed partial class ItemOrder
     public bool IsDisplaced(KeyValue then, KeyValue now) => CollectionOf(then, now) is { } collection
         && _firstDisplaced.TryGetValue(collection, out var first) && PlaceOf(then) >= first;
 
-    /// <returns>Null for other keys. Those with a lease, such as the marks of taken items, never move.</returns>
+    /// <returns>
+    /// The prefix of the item's collection; null for other keys. Keys with a lease, such as the markers of taken items,
+    /// are never moved.
+    /// </returns>
     private static Bytes? CollectionOf(KeyValue then, KeyValue? now) =>
         then.LeaseId == 0 && now is not { LeaseId: not 0 } && NameOf(then.Key) is var name
         && (KvorumItem().IsMatch(name) || EtcdItem().IsMatch(name))
@@ -83,7 +91,7 @@ internal sealed partial class ItemOrder
     private static string NameOf(Bytes key) =>
         Encoding.Latin1.GetString(key.Span[(key.Span.LastIndexOf((byte)'/') + 1)..]);
 
-    /// <summary>As <see cref="ItemKeys"/> writes it: a random UUID and an index below 128.</summary>
+    /// <summary>Matches an item name from <see cref="ItemKeys"/>: a random UUID and an index below 128.</summary>
     [GeneratedRegex("^[0-9a-f]{12}4[0-9a-f]{19}00[0-7][0-9a-f]$")]
     private static partial Regex KvorumItem();
 

@@ -2,26 +2,30 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>One write that puts a key back.</summary>
+/// <summary>One write that restores a key to its past state.</summary>
 /// <param name="Value">Null deletes the key.</param>
 /// <param name="Seen">
 /// The key's modification revision in the preview; 0 if it was missing. For a move, its create revision.
 /// </param>
 internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen)
 {
-    /// <summary>The rank of deletes. With <see cref="Shrinking"/> they make all the room that a quota needs.</summary>
+    /// <summary>
+    /// The rank of deletes. They and <see cref="Shrinking"/> changes run first, to free space under a quota.
+    /// </summary>
     public const long Deleting = -2;
 
     /// <summary>The rank of values that are replaced by smaller ones.</summary>
     public const long Shrinking = -1;
 
     /// <summary>
-    /// Changes are made by rising rank, and only those of one rank share a transaction. Above 0 it is the revision that
-    /// gave the key its place in the past; 0 is for changes whose order does not matter.
+    /// Changes are applied in order of rank, and only changes of equal rank share a transaction. A positive rank is the
+    /// revision that determined the key's past position; 0 is for changes whose order does not matter.
     /// </summary>
     public long Rank { get; init; } = Value is null ? Deleting : 0;
 
-    /// <summary>The key has its value, but is deleted and created again, which puts it behind older items.</summary>
+    /// <summary>
+    /// Whether the key already has the right value and is only deleted and recreated, to put it after older items.
+    /// </summary>
     public bool IsMove { get; init; }
 
     public bool Recreates => Seen == 0;
@@ -51,14 +55,21 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
             await items.MoveNextAsync().ConfigureAwait(false) ? items.Current : null;
     }
 
-    /// <summary>Succeeds only if the key is as the preview saw it, or has been removed for a move.</summary>
+    /// <summary>
+    /// Builds the write, which applies only if the key is unchanged since the preview or was removed for a move.
+    /// </summary>
     public Step ToStep() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, IsMove ? 0 : Seen))
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
-    /// <summary>The first half of a move. A revert may have come before it, so it compares the value.</summary>
+    /// <summary>
+    /// Builds the delete that starts a move. It compares the value, because a revert may have changed the modification
+    /// revision.
+    /// </summary>
     /// <remarks>An item that a consumer has taken stays, or it would come back after its completion.</remarks>
-    /// <param name="prefix">The caller may lack the permission for other keys.</param>
+    /// <param name="prefix">
+    /// The undo's prefix. Keys outside it are not checked, because the user may lack permission.
+    /// </param>
     public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
         .If([
             Condition.CreateRevision(Key, Seen), Condition.Value(Key, Value.GetValueOrDefault()),
@@ -68,7 +79,10 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
         ])
         .Then(Step.Delete(Key)));
 
-    /// <summary>Never writes. An alarm that would refuse the second half of a move refuses this too.</summary>
+    /// <summary>
+    /// Builds a put whose condition never holds. An alarm that would refuse the second half of a move refuses this put
+    /// too.
+    /// </summary>
     public Step ToProbe() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, long.MaxValue))
         .Then(Step.Put(Key, default)));

@@ -195,7 +195,7 @@ internal sealed class UndoCommand
         }
     }
 
-    /// <summary>The cluster's id and the place of its archive; neither for etcd.</summary>
+    /// <summary>Returns the cluster's id and archive location. For etcd they are empty and null.</summary>
     private static async Task<(string Id, string? Archive)> DescribeAsync(KvorumClient cluster, CancellationToken stop)
     {
         var response = await cluster.SendAsync(RestRequest.Get("/"), stop).ConfigureAwait(false);
