@@ -4,11 +4,11 @@ using Kvorum.Storage;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>What an undo was asked to do, and in which cluster.</summary>
-/// <param name="To">As it was typed, because '10m ago' means another time when the command is repeated.</param>
+/// <summary>The cluster and arguments of an undo. A plan is resumed only by an equal request.</summary>
+/// <param name="To">The --to text, unparsed, because '10m ago' means another time when the command is repeated.</param>
 internal sealed record UndoRequest(string Cluster, string Prefix, string To, string Options);
 
-/// <summary>How many changes of a plan were made, or left out for which reason.</summary>
+/// <summary>Counts a plan's finished changes: those written, and those skipped for each reason.</summary>
 internal record struct UndoTally(long Written, long Changed, long LeaseEnded, long TooLarge)
 {
     public readonly long Total => Written + Changed + LeaseEnded + TooLarge;
@@ -20,12 +20,12 @@ internal record struct UndoTally(long Written, long Changed, long LeaseEnded, lo
 /// </summary>
 internal sealed class UndoPlan : IDisposable
 {
-    /// <summary>For a plan without a file, whose process may share a container's memory with a node.</summary>
+    /// <summary>The size limit of an in-memory plan. The process may share a container's memory with a node.</summary>
     private const int MemoryBytesMax = 32 << 20;
 
     private const int RecordBytesMax = 64 << 20;
 
-    /// <summary>Where the changes are, in the order in which they are made.</summary>
+    /// <summary>The file offsets of the changes, sorted into the order in which they are applied.</summary>
     private readonly List<(long Rank, int Index, long Offset)> _order = [];
 
     /// <summary>The sorted hash codes of the keys to recreate.</summary>
@@ -44,7 +44,7 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>The revision to go back to.</summary>
     public long Target { get; private set; }
 
-    /// <summary>That revision and its time, as the preview showed them.</summary>
+    /// <summary>The target revision and its time, as the preview showed them.</summary>
     public string Goal { get; private set; } = "";
 
     public long Count => _order.Count;
@@ -54,15 +54,15 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>Null for a plan in memory.</summary>
     public string? FilePath { get; }
 
-    /// <summary>The next changes may have been removed for a move, and not yet put back.</summary>
+    /// <summary>Whether the next batch's keys may have been deleted for a move and not yet recreated.</summary>
     public bool IsMoving { get; private set; }
 
     private static ReadOnlySpan<byte> Magic => "KVUNDO2\n"u8;
 
-    /// <summary>Of release 0.3, whose changes have no rank.</summary>
+    /// <summary>The magic bytes of release 0.3's format, whose changes have no rank.</summary>
     private static ReadOnlySpan<byte> FirstMagic => "KVUNDO1\n"u8;
 
-    /// <summary>Whether a plan can be created there.</summary>
+    /// <summary>Whether a plan file can be created at this path. Removes a leftover draft.</summary>
     public static bool IsWritable(string path)
     {
         try
@@ -72,11 +72,11 @@ internal sealed class UndoPlan : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return File.Exists(DraftOf(path)); // Another run holds it, which creating the draft reports.
+            return File.Exists(DraftOf(path)); // Another run has it open; Draft reports that.
         }
     }
 
-    /// <summary>Begins a plan that nothing will resume until it is confirmed.</summary>
+    /// <summary>Creates a draft plan, which cannot be resumed until it is confirmed.</summary>
     /// <param name="path">Null keeps it in memory.</param>
     public static UndoPlan Draft(string? path, UndoRequest request, long previewed, long target, string goal)
     {
@@ -99,7 +99,7 @@ internal sealed class UndoPlan : IDisposable
         return plan;
     }
 
-    /// <exception cref="IOException">It is damaged, or another run uses it.</exception>
+    /// <exception cref="IOException">The file is damaged, or another run has it open.</exception>
     public static UndoPlan Open(string path)
     {
         var plan = new UndoPlan(path, OpenFile(path));
@@ -143,7 +143,7 @@ internal sealed class UndoPlan : IDisposable
         });
     }
 
-    /// <summary>Makes the draft durable under its name, and ready to be applied.</summary>
+    /// <summary>Sorts the changes, fsyncs the draft and renames it to its final name.</summary>
     public void Confirm()
     {
         WriteHeader();
@@ -159,10 +159,13 @@ internal sealed class UndoPlan : IDisposable
         _isDraft = false;
     }
 
-    /// <summary>True for every key that the plan recreates, and for few others.</summary>
+    /// <summary>Whether the plan may recreate this key. Hash collisions cause rare false positives.</summary>
     public bool MayRecreate(Bytes key) => _recreated.BinarySearch(key.GetHashCode()) >= 0;
 
-    /// <summary>The next unfinished changes of one rank, up to a count and about a size. Empty at the end.</summary>
+    /// <summary>
+    /// Returns the next batch of unfinished changes, all of one rank; empty at the end. Only a single change can exceed
+    /// <paramref name="bytesMax"/>.
+    /// </summary>
     public List<UndoChange> Next(int countMax, int bytesMax)
     {
         List<UndoChange> changes = [];
@@ -182,14 +185,14 @@ internal sealed class UndoPlan : IDisposable
         return changes;
     }
 
-    /// <summary>Records the finished changes. Losing the record only repeats checks.</summary>
+    /// <summary>Saves the progress without fsync. If it is lost, a resumed run only repeats some checks.</summary>
     public void Advance(UndoTally tally)
     {
         (Tally, IsMoving) = (tally, false);
         WriteHeader();
     }
 
-    /// <summary>Call it before the first half of a move.</summary>
+    /// <summary>Records durably that a move is in progress. Call it before deleting the keys.</summary>
     public void BeginMove()
     {
         IsMoving = true;
@@ -219,7 +222,7 @@ internal sealed class UndoPlan : IDisposable
 
     private static FileStream OpenFile(string path) => new(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
 
-    /// <summary>A draft that is still open cannot be opened again, so only that of a killed run is removed.</summary>
+    /// <summary>Deletes the draft of a killed run. Throws if a running undo still has it open.</summary>
     private static void RemoveDraft(string path)
     {
         OwnerOnly.Open(DraftOf(path), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None).Dispose();

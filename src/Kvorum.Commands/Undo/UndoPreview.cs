@@ -5,12 +5,14 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>What an undo would change: counts, and the first changes.</summary>
+/// <summary>Compares the past keys with the current ones and summarises the changes that an undo would make.</summary>
 internal sealed class UndoPreview(PastKeys past, long previewed)
 {
     private const int ShownMax = 20;
 
-    /// <summary>This many transactions, one after the other, take seconds.</summary>
+    /// <summary>
+    /// Above this many recreated keys the preview suggests --unordered, because a transaction per key takes seconds.
+    /// </summary>
     private const int SlowMin = 1_000;
 
     private readonly List<(string Action, Bytes Key, string Now, string Then)> _shown = [];
@@ -19,22 +21,25 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
 
     private long _leased;
 
-    /// <summary>Otherwise keys with a lease, then or now, stay as they are.</summary>
+    /// <summary>Whether keys that have or had a lease are changed too.</summary>
     public bool IncludesLeased { get; init; }
 
-    /// <summary>Otherwise keys are recreated in key order, many at a revision, and no item is moved.</summary>
+    /// <summary>
+    /// Whether the creation order is restored. If not, keys are recreated in batches in key order, and no item is
+    /// moved.
+    /// </summary>
     public bool KeepsOrder { get; init; } = true;
 
     public long Count => _counts.Values.Sum();
 
     public string Goal => past.Time is { } time ? Moment.Text(past.Revision, time) : $"revision {past.Revision}";
 
-    /// <summary>The cluster's current revision, read with the permission for the range.</summary>
+    /// <summary>Reads the current revision through a key in the range, so that no other permission is needed.</summary>
     public static async Task<long> RevisionAsync(KvorumClient cluster, KeyRange range, CancellationToken cancel) =>
         (await cluster.ListAsync(KeyRange.Of(range.From), new() { IsKeysOnly = true }, cancel).ConfigureAwait(false))
         .Revision;
 
-    /// <param name="present">It is read twice if items of a list or queue must move.</param>
+    /// <param name="present">The current keys. They are read twice if items of a list or queue must move.</param>
     public async Task CompareAsync(IAsyncEnumerable<KeyValue> present, Action<UndoChange> add)
     {
         var order = new ItemOrder();
@@ -53,7 +58,8 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         {
             if (pair is ({ } then, { } now) && order.IsDisplaced(then, now))
             {
-                // For etcd's queue another put is enough, unless a revert changes the revision that it compares.
+                // An item of etcd's queue only needs another put. But a revert would make that put's revision check
+                // fail, so a reverted item is moved.
                 var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
                 var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
                 Add(change with { Rank = ItemOrder.PlaceOf(then).Revision, IsMove = isMove }, then, add);

@@ -3,7 +3,7 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>Applies a plan in small transactions, each change only if its key is as the preview saw it.</summary>
+/// <summary>Applies a plan in small transactions. Keys that changed after the preview are skipped.</summary>
 internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter notes, CancellationToken cancel)
 {
     /// <summary>Half of the default --max-txn-ops, which a transaction shares with those nested in it.</summary>
@@ -12,7 +12,9 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     private const int BatchBytesMax = 256 << 10;
     private const int NotesMax = 20;
 
-    /// <summary>The changes made since the later deletes were last read, and their revisions.</summary>
+    /// <summary>
+    /// The applied changes, with their revisions, that <see cref="KeepLaterDeletesAsync"/> has not checked yet.
+    /// </summary>
     private readonly List<(UndoChange Change, long Revision)> _unchecked = [];
 
     private UndoTally _tally = plan.Tally;
@@ -62,7 +64,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         }
     }
 
-    /// <summary>It cannot be cancelled, so that no item is left between the halves of its move.</summary>
+    /// <summary>Applies one batch. It cannot be cancelled, so that no moved item is left deleted.</summary>
     private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
     {
         List<UndoChange> moves = [.. batch.Where(change => change.IsMove)];
@@ -92,7 +94,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         {
             if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.Key).ConfigureAwait(false)))
             {
-                _tally.Written++; // Or by the run that was interrupted.
+                _tally.Written++; // An interrupted run may have written it already.
                 _unchecked.AddRange(revisions[change] > 0 ? [(change, revisions[change])] : []);
             }
             else
@@ -143,7 +145,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         return revisions;
     }
 
-    /// <summary>Deletes again the keys that someone created and deleted just before they were recreated.</summary>
+    /// <summary>Deletes recreated keys again if another client created and deleted them after the preview.</summary>
     private async Task KeepLaterDeletesAsync(LaterDeletes deletes)
     {
         await deletes.CatchUpAsync(_unchecked.LastOrDefault().Revision, CancellationToken.None).ConfigureAwait(false);

@@ -1,9 +1,9 @@
 namespace Kvorum.Commands.Up;
 
-/// <summary>A node's log on disk, kept below a size: the file and the one before it.</summary>
+/// <summary>A node's log file, rotated by size. One previous file is kept.</summary>
 internal sealed class CappedLog : IDisposable
 {
-    /// <summary>A full file becomes NAME.1, in place of the former NAME.1.</summary>
+    /// <summary>Above this size the file is renamed to NAME.1, replacing the previous one.</summary>
     public const long FileBytesMax = 8L * 1024 * 1024;
 
     /// <summary>How many lines are remembered to show when a node fails to start.</summary>
@@ -33,7 +33,9 @@ internal sealed class CappedLog : IDisposable
         }
     }
 
-    /// <summary>On a full disk the line is left out: no node must end for want of a log.</summary>
+    /// <summary>
+    /// Appends a line. If the write fails, the line is dropped: a logging error must not stop a node.
+    /// </summary>
     public void WriteLine(string line)
     {
         lock (_lock)
@@ -50,7 +52,7 @@ internal sealed class CappedLog : IDisposable
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                // The next one is tried again.
+                // Drop this line; the next call tries again.
             }
         }
     }
@@ -66,7 +68,7 @@ internal sealed class CappedLog : IDisposable
             }
             catch (IOException)
             {
-                // What a full disk did not take is not worth more now.
+                // The disk may be full. Losing the buffered lines is acceptable.
             }
         }
     }
@@ -88,7 +90,7 @@ internal sealed class CappedLog : IDisposable
         _writer.WriteLine(line);
     }
 
-    /// <summary>Whatever it throws, the next line opens a file again.</summary>
+    /// <summary>Closes the file. Even if that throws, the next write reopens it.</summary>
     private void Close()
     {
         var writer = _writer;

@@ -6,9 +6,10 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>What 'up' must find again in its directory (cluster.json): the same nodes, ports and token.</summary>
+/// <summary>The cluster.json file, from which 'up' resumes a cluster with the same nodes, ports and token.</summary>
 /// <param name="Token">
-/// Drawn once per directory, so that nodes of two directories never take each other for peers.
+/// The cluster token. It is random for each directory, so that nodes of different clusters never accept each other as
+/// peers.
 /// </param>
 internal sealed record ClusterFile(int Nodes, int Port, string Token)
 {
@@ -18,7 +19,9 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
 
     public const int NodesMax = 9;
 
-    /// <summary>Each node takes two ports in steps of ten.</summary>
+    /// <summary>
+    /// The highest first port that leaves space for all nodes, which are 10 apart and use two ports each.
+    /// </summary>
     public const int PortMax = 65_535 - ((NodesMax - 1) * 10) - 1;
 
     private const int NodesDefault = 3;
@@ -28,8 +31,10 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     /// <summary>The cluster was created with --secure.</summary>
     public bool IsSecure { get; init; }
 
-    /// <summary>Reads the file; on the first start, what it will hold once <see cref="SaveIfNew"/> is called.</summary>
-    /// <exception cref="UsageException">The directory holds a cluster of another shape than asked for.</exception>
+    /// <summary>
+    /// Reads the file or, on the first start, creates its content in memory for <see cref="SaveIfNew"/>.
+    /// </summary>
+    /// <exception cref="UsageException">The options conflict with the existing cluster.</exception>
     public static ClusterFile OpenOrDraw(UpSettings settings)
     {
         var path = Path.Combine(settings.DataDir, Name);
@@ -94,7 +99,9 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
             : throw new FormatException(
                 $"expected \"{name}\" from 1 to {max}, found {TypedText.Quote(Text(root, name))}");
 
-    /// <summary>Makes the shape final; called when nothing stands in the way of a start any more.</summary>
+    /// <summary>
+    /// Writes the file unless it exists. Call it after the startup checks, because it fixes the settings.
+    /// </summary>
     public void SaveIfNew(string directory)
     {
         var path = Path.Combine(directory, Name);
@@ -106,7 +113,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         var json = new JsonObject { ["format"] = FormatVersion, ["nodes"] = Nodes, ["port"] = Port, ["token"] = Token };
         json.WithOptional("secure", IsSecure ? true : null);
 
-        // Whole or not at all; the nodes' own directories carry the identity that must survive power loss.
+        // The rename makes the write atomic. It needs no fsync, because each node stores its own identity durably.
         File.WriteAllText($"{path}.new", OutputFormat.Document(json));
         File.Move($"{path}.new", path);
     }

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>Reports nodes that exit and who leads afterwards, and restarts them at a key press.</summary>
+/// <summary>Reports node exits and the leader afterwards, and restarts the nodes when the user presses Enter.</summary>
 internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
@@ -10,7 +10,7 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
     private static readonly TimeSpan ElectionMax = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns when asked to stop, or when none of the processes is left.</summary>
-    /// <param name="onRemoved">A node has left the cluster.</param>
+    /// <param name="onRemoved">Called when a node has exited because it was removed from the cluster.</param>
     public async Task<int> RunAsync(IReadOnlyList<LocalNode> nodes, Action onRemoved)
     {
         var running = nodes.Where(node => !node.IsForeign).ToList();
@@ -55,7 +55,7 @@ internal sealed class ClusterWatch(NodeStatus status, UpOutput output, Task stop
         }
     }
 
-    /// <summary>Waits for the election that may follow the exit of a node.</summary>
+    /// <summary>Prints the leader, after waiting for the election that may follow a node's exit.</summary>
     public async Task ReportLeaderAsync(IReadOnlyList<LocalNode> nodes)
     {
         var members = nodes.Where(node => !node.WasRemoved).ToArray();

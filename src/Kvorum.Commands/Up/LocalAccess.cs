@@ -4,7 +4,7 @@ using Kvorum.Commands.Auth;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>What it takes to connect to a local cluster: TLS with --secure, and root's password.</summary>
+/// <summary>The TLS certificates and root password for connecting to a local cluster.</summary>
 internal sealed class LocalAccess(string dataDir, bool isSecure)
 {
     public const string AwaitAuth = "--await-auth";
@@ -15,7 +15,10 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
 
     private readonly string _passwordPath = Path.GetFullPath(Path.Combine(dataDir, "root-password"));
 
-    /// <summary>From then on, authentication is off only if root has disabled it, and new nodes must serve.</summary>
+    /// <summary>
+    /// Set once authentication has been enabled. Later nodes start without --await-auth, because they must serve even
+    /// if root has disabled it again.
+    /// </summary>
     private volatile bool _wasSecured;
 
     /// <summary>Null for plaintext.</summary>
@@ -44,8 +47,8 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     });
 
     /// <summary>
-    /// Enables authentication; until then the nodes refuse everybody else. Runs at every start, which completes an
-    /// interrupted first one.
+    /// Enables authentication; until then the nodes refuse all other clients. It runs at every start, in case the first
+    /// start was interrupted.
     /// </summary>
     public async Task SecureAsync(KvorumClient client, IEnumerable<LocalNode> nodes)
     {

@@ -6,7 +6,7 @@ namespace Kvorum.Commands.Up;
 
 /// <summary>
 /// The certificates of 'up --secure': a CA, and one loopback certificate for both ports of all nodes. The CA's key is
-/// discarded, so trusting the CA trusts nothing else.
+/// discarded, so it can never sign another certificate.
 /// </summary>
 internal sealed class LocalCertificates(string dataDir)
 {

@@ -14,7 +14,7 @@ internal sealed class LocalNode : IDisposable
     private const int SignalExitBase = 128;
     private const int NodesMax = 16;
 
-    /// <summary>What a node's directory holds once it belongs to a cluster.</summary>
+    /// <summary>The file that exists in a data directory once the node belongs to a cluster.</summary>
     public const string MemberFile = "member.json";
 
     private readonly CappedLog _log;
@@ -45,41 +45,42 @@ internal sealed class LocalNode : IDisposable
 
     private bool HasData => File.Exists(Path.Combine(DataDir, MemberFile));
 
-    /// <summary>The 'serve' command, word by word.</summary>
+    /// <summary>The program and arguments of the node's 'serve' command.</summary>
     public IReadOnlyList<string> Command { get; set; } = [];
 
-    /// <summary>The Redis server that keeps its mirror; null for none.</summary>
+    /// <summary>The URL of the node's Redis mirror; null for none.</summary>
     public string? MirrorUrl { get; private set; }
 
     public int Pid { get; private set; }
 
-    /// <summary>Ends when the process ends.</summary>
+    /// <summary>Completes when the process exits.</summary>
     public Task Exited { get; private set; } = Task.CompletedTask;
 
     public bool IsRunning => !Exited.IsCompleted;
 
-    /// <summary>It was started by hand, so 'up' neither starts nor stops it.</summary>
+    /// <summary>Whether the node was started by hand, in which case 'up' neither starts nor stops it.</summary>
     public bool IsForeign { get; private set; }
 
-    /// <summary>Some process listens on its port and holds its data directory.</summary>
+    /// <summary>Whether some process listens on the node's port and has locked its data directory.</summary>
     /// <remarks>The port is looked up first, because probing the lock could make a starting node fail.</remarks>
     public bool IsServed => HasData
         && IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(at => at.Port == ClientUrl.Port)
         && RunningCluster.IsLocked(Path.Combine(DataDir, "lock"));
 
-    /// <summary>Its process runs and gets no time.</summary>
+    /// <summary>Whether the process is suspended.</summary>
     public bool IsPaused { get; private set; }
 
-    /// <summary>Hears each line of the node's stdout, which is in its log, too.</summary>
+    /// <summary>Called for each line of the node's stdout. The line is also logged.</summary>
     public Action<string>? OnOutput { get; set; }
 
-    /// <summary>It ended because the cluster goes on without it.</summary>
+    /// <summary>Whether the node exited because it was removed from the cluster.</summary>
     public bool WasRemoved => Exited.IsCompleted
         && LogTail.Any(line => line.Contains(MembershipWatch.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
-    /// All nodes of a cluster, not started yet: those it began with, and those that joined it in this directory, unless
-    /// another program has their port. Node i: client port PORT+10·(i−1), peer port one above.
+    /// Creates a cluster's nodes without starting them: the initial members, and nodes that joined later in this
+    /// directory unless another program has their port. Node i has client port PORT+10·(i−1); its peer port is one
+    /// higher.
     /// </summary>
     public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
@@ -92,7 +93,7 @@ internal sealed class LocalNode : IDisposable
                 node.DetectForeign() || i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
             .ToArray();
 
-        // The cluster's id comes of those it began with: a node whose directory is gone must find it again.
+        // The cluster id is derived from the initial members. A node that lost its directory must derive the same id.
         var first = nodes[..cluster.Nodes];
         var engine = settings.Engine ?? EngineOf(nodes);
         foreach (var node in nodes)
@@ -120,9 +121,10 @@ internal sealed class LocalNode : IDisposable
     }
 
     /// <summary>
-    /// A new node of a cluster with a lab, with the ports that belong to its name. Null when they are in use.
+    /// Creates a node that joins a lab cluster, with ports derived from the number in its name. Returns null if the
+    /// name is invalid or the ports are in use.
     /// </summary>
-    /// <param name="member">The client URL of a member, which is asked to let it in.</param>
+    /// <param name="member">The client URL of the member to join through.</param>
     public static LocalNode? PlanJoin(string dataDir, ClusterFile cluster, LocalAccess access, string name, Uri member)
     {
         if (!int.TryParse(name.AsSpan(1), CultureInfo.InvariantCulture, out var number) || number is < 1 or > NodesMax)
@@ -147,11 +149,11 @@ internal sealed class LocalNode : IDisposable
     /// <summary>The command as a line for a shell.</summary>
     public string CommandLine => LineOf(Command);
 
-    /// <summary>For a POSIX shell, or for PowerShell, where a quoted program needs the call operator.</summary>
+    /// <summary>Quotes a command for a POSIX shell or, on Windows, for PowerShell with its call operator.</summary>
     public static string LineOf(IEnumerable<string> command) =>
         (OperatingSystem.IsWindows() ? "& " : "") + string.Join(' ', command.Select(Quoted));
 
-    /// <summary>The line that starts a node on the ports after this one's and lets it join.</summary>
+    /// <summary>Returns the command line that adds a node with the next name and ports.</summary>
     public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
     {
         var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
@@ -159,22 +161,24 @@ internal sealed class LocalNode : IDisposable
         return LineOf(JoinCommand(name, directory, ClientUrl.Port + 10, memberUrl, access, isLab));
     }
 
-    /// <summary>Call while its own process is not running.</summary>
+    /// <summary>
+    /// Updates and returns <see cref="IsForeign"/>. Call it only while the child process is not running.
+    /// </summary>
     public bool DetectForeign() => IsForeign = IsServed;
 
-    /// <summary>Lets it keep a mirror in a Redis server; said before it starts.</summary>
+    /// <summary>Configures a Redis mirror. Call it before <see cref="Start"/>.</summary>
     public void MirrorTo(string url)
     {
         MirrorUrl = url;
         Command = [.. Command, "--mirror", url];
     }
 
-    /// <summary>Starts its process, also again after it has ended.</summary>
+    /// <summary>Starts the node's process, or restarts it after an exit.</summary>
     public void Start(Action<IDictionary<string, string?>>? editEnvironment = null)
     {
         var start = new ProcessStartInfo(Command[0], Command.Skip(1).Append(ServeCommand.ExitWhenStdinCloses))
         {
-            // Its end tells the node that this process is gone; see ParentWatch.
+            // The node stops when this pipe closes, so it does not outlive this process.
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -202,7 +206,7 @@ internal sealed class LocalNode : IDisposable
         ? string.Create(CultureInfo.InvariantCulture, $"killed by signal {exitCode - SignalExitBase}")
         : string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}");
 
-    /// <summary>Asks the node to stop gracefully; a paused one could not hear it, and goes on first.</summary>
+    /// <summary>Asks the node to stop gracefully. A paused node is resumed first, so that it can react.</summary>
     public void Terminate()
     {
         Resume();
@@ -211,7 +215,7 @@ internal sealed class LocalNode : IDisposable
 
     public void Pause()
     {
-        if (!IsPaused) // Windows counts them.
+        if (!IsPaused) // On Windows, each suspend needs its own resume.
         {
             Send(ProcessSignals.Pause);
         }
@@ -244,7 +248,7 @@ internal sealed class LocalNode : IDisposable
         _log.Dispose();
     }
 
-    /// <summary>Under 'dotnet kvorum.dll' the process is dotnet, and the program its first argument.</summary>
+    /// <summary>Returns the command that runs this program: its executable, or dotnet and kvorum.dll.</summary>
     internal static string[] ThisProgram()
     {
         var process = Environment.ProcessPath ?? "kvorum";
@@ -254,7 +258,8 @@ internal sealed class LocalNode : IDisposable
     }
 
     /// <summary>
-    /// That of all nodes with data: one that lost its own begins anew with the same. Null: nothing to go by.
+    /// Returns RocksDB if all nodes with data use it, so that a node that lost its data gets the same engine. Otherwise
+    /// returns null.
     /// </summary>
     private static EngineKind? EngineOf(IEnumerable<LocalNode> nodes)
     {
@@ -288,8 +293,8 @@ internal sealed class LocalNode : IDisposable
     ];
 
     /// <summary>
-    /// In a lab people want to see snapshots: nodes take them early and keep a short log, unless the environment says
-    /// how long it is to be.
+    /// Returns the flags for lab mode. Nodes snapshot early and keep a short log, so that users can see snapshots;
+    /// environment variables override this.
     /// </summary>
     public static IEnumerable<string> LabFlags(bool isLab) => !isLab ? [] :
     [

@@ -6,19 +6,19 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>The Redis server beside one node of a local cluster, which keeps its mirror.</summary>
+/// <summary>A redis-server process that holds the mirror of one local node.</summary>
 internal sealed class LocalRedis : IDisposable
 {
     private const string Program = "redis-server";
     private const string DirectorySuffix = ".redis";
     private const string LogFile = "redis.log";
 
-    /// <summary>Redis writes what it has not written yet when it stops.</summary>
+    /// <summary>How long Redis may take to flush its data and stop before it is killed.</summary>
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Runs redis-server until it ends, or until stdin closes: so it stops with 'up', also when that is killed. The
-    /// lock keeps two servers out of one directory while the former one still stops.
+    /// A shell script that runs redis-server until it exits or stdin closes, so that it stops even if 'up' is killed.
+    /// The lock keeps a new server out of the directory while the previous one is still stopping.
     /// </summary>
     private const string Script =
         """
@@ -55,7 +55,8 @@ internal sealed class LocalRedis : IDisposable
     public string HowItEnded => LocalNode.EndOf(_process.ExitCode);
 
     /// <summary>
-    /// Starts it again by hand, on the same data. It holds the lock, too: no later 'up' may use the directory with it.
+    /// The command line for restarting the server by hand. It takes the lock too, so that a later 'up' cannot start a
+    /// second server on the same data.
     /// </summary>
     public string CommandLine
     {
@@ -67,9 +68,10 @@ internal sealed class LocalRedis : IDisposable
     }
 
     /// <summary>
-    /// Starts one for each node, on the port above its peer port or another free one, and tells the node.
+    /// Starts a server for each node and makes it the node's mirror. It uses the port after the node's peer port, or
+    /// any free port if that is busy.
     /// </summary>
-    /// <param name="program">What <see cref="Find"/> found.</param>
+    /// <param name="program">The path from <see cref="Find"/>.</param>
     public static IReadOnlyList<LocalRedis> StartEach(string program, IReadOnlyList<LocalNode> nodes)
     {
         var started = new List<LocalRedis>();
@@ -92,7 +94,7 @@ internal sealed class LocalRedis : IDisposable
         }
     }
 
-    /// <summary>Tells of each that ends before <paramref name="stop"/>; as nodes, none is started again.</summary>
+    /// <summary>Reports each server that exits before <paramref name="stop"/> completes. None is restarted.</summary>
     public static Task WatchAsync(IEnumerable<LocalRedis> all, Task stop) =>
         Task.WhenAll(all.Select(async redis =>
         {
@@ -103,7 +105,7 @@ internal sealed class LocalRedis : IDisposable
             }
         }));
 
-    /// <summary>Stops them together; their data stays.</summary>
+    /// <summary>Stops the servers in parallel and keeps their data.</summary>
     public static void StopAll(IReadOnlyList<LocalRedis> all)
     {
         foreach (var redis in all)
@@ -128,7 +130,7 @@ internal sealed class LocalRedis : IDisposable
     {
         Directory.CreateDirectory(_directory);
 
-        // In a session of its own: Ctrl-C reaches 'up' alone, which stops it.
+        // Use a new session, so that Ctrl-C reaches only 'up', which then stops Redis.
         var start = new ProcessStartInfo("setsid") { RedirectStandardInput = true, WorkingDirectory = _directory };
         foreach (var argument in (string[])["/bin/sh", "-c", Script, "sh", .. CommandIn(".")])
         {
@@ -148,7 +150,7 @@ internal sealed class LocalRedis : IDisposable
     public static bool HasDataIn(string dataDir) =>
         Directory.Exists(dataDir) && Directory.EnumerateDirectories(dataDir, $"*{DirectorySuffix}").Any();
 
-    /// <exception cref="CommandFailedException">It is not installed.</exception>
+    /// <exception cref="CommandFailedException">redis-server is not installed, or this is not Linux.</exception>
     public static string Find() => !OperatingSystem.IsLinux()
         ? throw new CommandFailedException(
             ExitCode.Failed,

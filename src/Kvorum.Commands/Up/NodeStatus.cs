@@ -4,7 +4,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>Asks the nodes of a local cluster about themselves, without logging in.</summary>
+/// <summary>Reads the status of local nodes without logging in.</summary>
 internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess access) : IDisposable
 {
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(1);

@@ -2,33 +2,33 @@ using System.Text.Json;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>What can be done to a node from outside only.</summary>
+/// <summary>A lab action on a node's process, which only the supervising process can perform.</summary>
 internal enum OwnerAction
 {
     /// <summary>kill -9.</summary>
     Kill,
 
-    /// <summary>Starts it; one that runs is killed first.</summary>
+    /// <summary>Starts the node, killing it first if it is running.</summary>
     Restart,
 
-    /// <summary>Starts it unless it runs.</summary>
+    /// <summary>Starts the node unless it is running.</summary>
     Start,
 
-    /// <summary>The process stays, and gets no time.</summary>
+    /// <summary>Suspends the process.</summary>
     Pause,
 
     Resume,
 
-    /// <summary>A new node, which joins the cluster.</summary>
+    /// <summary>Starts a new node, which joins the cluster.</summary>
     Add,
 }
 
-/// <summary>A line on the stdout of a node with a lab: <c>{"lab":"kill","node":"n3"}</c>.</summary>
-/// <param name="Asker">The node that was asked for it, and passed it on.</param>
-/// <param name="Owner">Who wished it; null when the line does not say.</param>
+/// <summary>A request that a lab node prints on stdout for its supervisor: <c>{"lab":"kill","node":"n3"}</c>.</summary>
+/// <param name="Asker">The node that received the request and forwarded it.</param>
+/// <param name="Owner">The client that made the request; null if unknown.</param>
 internal sealed record OwnerRequest(OwnerAction Action, string Node, string Asker, string? Owner)
 {
-    /// <summary>Null when the line is something else.</summary>
+    /// <summary>Parses a line of stdout; null if it is not a request.</summary>
     public static OwnerRequest? Parse(string line, string asker)
     {
         if (!line.StartsWith('{'))

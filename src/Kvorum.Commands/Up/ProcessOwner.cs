@@ -3,16 +3,16 @@ using System.Threading.Channels;
 namespace Kvorum.Commands.Up;
 
 /// <summary>
-/// Watches over the processes of 'up --lab' and does to them what their nodes ask for. The end of a node, and of all,
-/// is no reason to end: in a lab that is what people want to see.
+/// Supervises the processes of 'up --lab': kills, pauses, restarts and adds nodes on request. It keeps running even
+/// when all nodes have exited, because exits are expected in a lab.
 /// </summary>
 internal sealed class ProcessOwner
 {
-    /// <summary>A person clicks slower than this; what is more is forgotten, the oldest first.</summary>
+    /// <summary>The capacity of the request queue. When it is full, the oldest request is dropped.</summary>
     private const int RequestsMax = 256;
 
     /// <summary>
-    /// When no node is left that could ask for anything (all are killed or paused), all are brought back after this.
+    /// If all nodes are killed or paused, none can forward a request, so all are restarted or resumed after this delay.
     /// </summary>
     private static readonly TimeSpan NobodyLeftMax = TimeSpan.FromSeconds(3);
 
@@ -26,9 +26,10 @@ internal sealed class ProcessOwner
     private readonly Channel<OwnerRequest> _requests = Channel.CreateBounded<OwnerRequest>(
         new BoundedChannelOptions(RequestsMax) { FullMode = BoundedChannelFullMode.DropOldest, SingleReader = true });
 
-    /// <param name="nodes">Not started yet, so that no request is missed.</param>
+    /// <param name="nodes">The nodes, which must not be started yet, so that no request is missed.</param>
     /// <param name="plan">
-    /// A new node of this name that joins by asking the member at this client URL; null when its ports are in use.
+    /// Creates a node with the given name that joins through the given client URL; returns null if its ports are in
+    /// use.
     /// </param>
     public ProcessOwner(IReadOnlyList<LocalNode> nodes, UpOutput output, Func<string, Uri, LocalNode?> plan)
     {
@@ -38,15 +39,15 @@ internal sealed class ProcessOwner
         _nodes.ForEach(Hear);
     }
 
-    /// <summary>Those that were added, too.</summary>
+    /// <summary>All supervised nodes, including those added later.</summary>
     public IReadOnlyList<LocalNode> Nodes => _nodes;
 
-    /// <summary>Comes back when asked to stop.</summary>
+    /// <summary>Handles requests and reports exits until <paramref name="stop"/> completes.</summary>
     /// <param name="reportLeader">Called when nodes have exited.</param>
     public async Task WatchAsync(Func<Task> reportLeader, Task stop)
     {
         var report = Task.CompletedTask;
-        _ended.UnionWith(_nodes.Where(node => node.WasRemoved)); // Told while the others started.
+        _ended.UnionWith(_nodes.Where(node => node.WasRemoved)); // Already reported during startup.
         var asked = _requests.Reader.WaitToReadAsync().AsTask();
         while (!stop.IsCompleted)
         {
@@ -99,7 +100,7 @@ internal sealed class ProcessOwner
             return;
         }
 
-        // Each node asks when a fault has run out: what is done already is not told again.
+        // Every node sends this request when a fault expires, so ignore the duplicates.
         var isDone = request.Action switch
         {
             OwnerAction.Start => node.IsRunning,
@@ -144,7 +145,7 @@ internal sealed class ProcessOwner
         {
             if (node is not null)
             {
-                // No cluster takes it back: the name begins anew.
+                // A removed member cannot rejoin, so delete its data and reuse the name for a new one.
                 _nodes.Remove(node);
                 _ended.Remove(node);
                 node.Dispose();
@@ -168,7 +169,10 @@ internal sealed class ProcessOwner
         UpOutput.Did(request, node, node.Pid);
     }
 
-    /// <summary>A node that still runs was either requested twice, or has just been removed and is exiting.</summary>
+    /// <summary>
+    /// Queues an add request again if the running node of that name turns out to be exiting after its removal.
+    /// Otherwise the request was a duplicate.
+    /// </summary>
     private async Task RepeatIfRemovedAsync(LocalNode node, OwnerRequest request)
     {
         await Task.WhenAny(node.Exited, Task.Delay(RemovedExitMax)).ConfigureAwait(false);
@@ -182,7 +186,7 @@ internal sealed class ProcessOwner
     {
         node.Kill();
         await node.Exited.ConfigureAwait(false);
-        _ended.Add(node); // Told with the request.
+        _ended.Add(node); // The caller reports this exit.
     }
 
     private async Task RestartAsync(LocalNode node)

@@ -3,7 +3,9 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>Stops, pauses and resumes a child node. It may end at any moment; then there is nobody to tell.</summary>
+/// <summary>
+/// Stops, pauses and resumes a child process. Errors are ignored, because it may already have exited.
+/// </summary>
 internal static partial class ProcessSignals
 {
     private const int SigTerm = 15;
@@ -14,7 +16,9 @@ internal static partial class ProcessSignals
     /// <summary>What a user types, before a process id, to kill it.</summary>
     public static string KillCommand => OperatingSystem.IsWindows() ? "Stop-Process" : "kill -9";
 
-    /// <summary>Windows has no signal for one process. A node also stops gracefully when its stdin closes.</summary>
+    /// <summary>
+    /// Requests a graceful stop with SIGTERM. On Windows, which cannot signal one process, it closes stdin instead.
+    /// </summary>
     public static void Terminate(Process process)
     {
         if (OperatingSystem.IsWindows())
@@ -30,7 +34,7 @@ internal static partial class ProcessSignals
     {
         if (OperatingSystem.IsWindows())
         {
-            _ = AssignProcessToJobObject(Job.Value, process.SafeHandle); // It could not notice its parent's end.
+            _ = AssignProcessToJobObject(Job.Value, process.SafeHandle); // While suspended, it cannot exit with us.
             _ = NtSuspendProcess(process.SafeHandle);
             return;
         }

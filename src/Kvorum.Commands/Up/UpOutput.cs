@@ -6,7 +6,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>What 'up' says. The result goes to stdout, everything about the way there to stderr.</summary>
+/// <summary>The output of 'up'. The result goes to stdout; progress and warnings go to stderr.</summary>
 internal sealed class UpOutput(UpSettings settings, LocalAccess access)
 {
     private readonly UpHints _hints = new(access);
@@ -61,7 +61,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
             + $"data.{(settings.IsVerbose ? "" : " --verbose prints more.")}");
     }
 
-    /// <param name="offersKey">A key restarts it, so its command line is a detail.</param>
+    /// <param name="offersKey">Whether Enter restarts the node. If so, only --verbose prints its command line.</param>
     public void NodeEnded(LocalNode node, bool offersKey)
     {
         Warn($"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
@@ -93,8 +93,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
     }
 
-    /// <summary>In a lab a node is brought back by a command.</summary>
-    /// <param name="other">A node that can be asked for it; null when all have ended.</param>
+    /// <summary>Reports a node's exit in a lab, with the 'lab restart' command for it.</summary>
+    /// <param name="other">A running node to send that command to; null if all have exited.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
         var how = node.WasRemoved ? "it was removed from the cluster" : node.HowItEnded;
@@ -105,8 +105,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         }
     }
 
-    /// <summary>One line: what was done to a process, and by whom.</summary>
-    /// <param name="formerPid">Before it was done.</param>
+    /// <summary>Reports a completed lab action and who requested it.</summary>
+    /// <param name="formerPid">The node's pid before the action.</param>
     public static void Did(OwnerRequest request, LocalNode node, int formerPid)
     {
         var what = request.Action switch
@@ -168,7 +168,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         Console.WriteLine();
     }
 
-    /// <summary>Sets the variables that all client commands read.</summary>
+    /// <summary>Returns a shell line that sets the connection variables for client commands.</summary>
     private string ConnectLine(IReadOnlyList<LocalNode> nodes) =>
         $"export KVORUM_ENDPOINTS={string.Join(',', nodes.Select(node => LocalNode.UrlText(node.ClientUrl)))}"
         + (access.Certificates is { } tls ? $" KVORUM_CACERT={TypedText.ShellWord(tls.CaPath)}" : "")
@@ -199,7 +199,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         .Select(node => node.MirrorUrl).OfType<string>()
         .Select(url => $"redis-cli -p {new Uri(url).Port.ToString(CultureInfo.InvariantCulture)} GET greeting");
 
-    /// <summary>Every node serves it; browsers know this one by its name.</summary>
+    /// <summary>Returns the dashboard's URL on the first node, with 'localhost' as the host name.</summary>
     private string DashboardOf(IReadOnlyList<LocalNode> nodes) =>
         string.Create(CultureInfo.InvariantCulture, $"{access.Scheme}://localhost:{nodes[0].ClientUrl.Port}/");
 
@@ -207,7 +207,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         ((string[][])[nodes.Count > 1 ? ["lab", "isolate", nodes[0].Name] : ["lab", "status"], ["lab", "heal"]])
             .Select(words => _hints.Line("", nodes[0], words).TrimStart());
 
-    /// <summary>The line that starts one node more, on the next ports and in the same directory.</summary>
+    /// <summary>Returns the command line that adds a node on the next ports, in the same directory.</summary>
     private string JoinLine(IReadOnlyList<LocalNode> nodes)
     {
         var line = nodes[^1].JoinLine(LocalNode.UrlText(nodes[0].ClientUrl), access, settings.IsLab);
@@ -239,7 +239,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
                 new Text(last is "DATA DIR" ? node.DataDir : node.MirrorUrl ?? ""));
         }
 
-        var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : ""; // 16 lines in all.
+        var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : ""; // Fit into 16 lines.
         Console.Write(spacing);
         Terminal.Output().Write(table);
         Console.Write(spacing);

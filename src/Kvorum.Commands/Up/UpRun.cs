@@ -6,18 +6,22 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>The life of 'kvorum up': check, start, wait for a leader, show, watch, stop.</summary>
+/// <summary>
+/// Runs 'kvorum up': starts the nodes, waits for a leader, prints the cluster and monitors it until Ctrl-C.
+/// </summary>
 internal static class UpRun
 {
-    /// <summary>Recovery of a large data directory takes seconds; an election one or two.</summary>
+    /// <summary>How long to wait for a leader, including the recovery of a large data directory.</summary>
     private static readonly TimeSpan LeaderMax = TimeSpan.FromSeconds(60);
 
-    /// <summary>With a leader known, how long the table waits for the nodes that have not answered yet.</summary>
+    /// <summary>How long to wait for the remaining nodes once there is a leader.</summary>
     private static readonly TimeSpan StragglersMax = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>More than a node takes to give up its own graceful stop.</summary>
+    /// <summary>
+    /// How long nodes may take to stop before they are killed. It exceeds their own shutdown timeout.
+    /// </summary>
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(20);
 
     public static async Task<int> RunAsync(UpSettings settings)
@@ -33,7 +37,7 @@ internal static class UpRun
             : PosixSignalRegistration.Create(PosixSignal.SIGCONT, context => context.Cancel = true);
 
         var hasMirrors = settings.HasMirrors ?? LocalRedis.HasDataIn(settings.DataDir);
-        var redis = hasMirrors ? LocalRedis.Find() : null; // Before anything is made.
+        var redis = hasMirrors ? LocalRedis.Find() : null; // Fail before creating any files.
         try
         {
             var cluster = ClusterFile.OpenOrDraw(settings);
@@ -111,13 +115,15 @@ internal static class UpRun
         }
     }
 
-    /// <summary>A new directory is hidden from git: it holds data, and perhaps a password and a private key.</summary>
+    /// <summary>
+    /// Creates the data directory with a .gitignore, because it may hold a password and a private key.
+    /// </summary>
     private static void CreateDirectory(UpSettings settings, ClusterFile cluster)
     {
         var dataDir = settings.DataDir;
         if (!Directory.Exists(dataDir))
         {
-            // A start that is refused leaves nothing behind.
+            // Check the ports first, so that a failed start leaves no directory behind.
             RequireFreePorts(Enumerable.Range(0, cluster.Nodes).Select(i => cluster.Port + (10 * i)), dataDir);
             Directory.CreateDirectory(dataDir);
             File.WriteAllText(Path.Combine(dataDir, ".gitignore"), "*\n");
@@ -177,8 +183,10 @@ internal static class UpRun
         }
     }
 
-    /// <summary>The nodes' pictures once all know the same leader; null when asked to stop before.</summary>
-    /// <param name="nodes">Those that turn out to be no members any more are taken out.</param>
+    /// <summary>Waits for a leader and returns the nodes' status; null if asked to stop first.</summary>
+    /// <param name="nodes">
+    /// Nodes that turn out to have been removed from the cluster are dropped from this list.
+    /// </param>
     private static async Task<NodeReport[]?> WaitForLeaderAsync(
         List<LocalNode> nodes, NodeStatus status, LocalAccess access, UpOutput output, Task stop)
     {
