@@ -27,7 +27,8 @@ internal static partial class EffectiveSettings
 
         EffectiveSetting Row(Setting setting)
         {
-            var (name, computed) = (setting.Name, Computed(setting.Name, settings, options));
+            var name = setting.Name;
+            var computed = Computed(setting.Name, settings, options);
             var isReplaced = name is "join-password" && given.ContainsKey("join-password-file");
             if (!isReplaced && given.TryGetValue(name, out var value))
             {

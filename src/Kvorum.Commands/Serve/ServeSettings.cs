@@ -144,7 +144,8 @@ internal sealed record ServeSettings
                 + "both");
         }
 
-        var (election, heartbeat) = (Server.ElectionTimeout, Server.HeartbeatInterval);
+        var election = Server.ElectionTimeout;
+        var heartbeat = Server.HeartbeatInterval;
         if (election < 5 * heartbeat)
         {
             errors.Add(

@@ -80,7 +80,8 @@ internal static class ServeSettingsReader
         }
 
         JudgeOtherFlags(given, settings, isEtcd, warnings, errors);
-        if (settings.Server.InitialClusterToken is var token && token != TypedText.Clean(token))
+        var token = settings.Server.InitialClusterToken;
+        if (token != TypedText.Clean(token))
         {
             warnings.Add(
                 $"--initial-cluster-token {(isReview ? EffectiveSettings.Hidden : TypedText.Quote(token))} includes "

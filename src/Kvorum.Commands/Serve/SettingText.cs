@@ -46,7 +46,8 @@ internal static class SettingText
     /// <summary>Quotes a value for a message, hiding a URL's user information, which may contain a password.</summary>
     public static string Shown(string text)
     {
-        var (begin, end) = (text.IndexOf("://", StringComparison.Ordinal), text.LastIndexOf('@'));
+        var begin = text.IndexOf("://", StringComparison.Ordinal);
+        var end = text.LastIndexOf('@');
         return TypedText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
     }
 

@@ -70,7 +70,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
             if (text.TrimStart() is ['{' or '[' or '/', ..])
             {
                 using var document = SavedText.ParseJson(bytes);
-                return document.RootElement.ValueKind is var kind and not JsonValueKind.Object
+                var kind = document.RootElement.ValueKind;
+                return kind is not JsonValueKind.Object
                     ? throw new FormatException($"expected a JSON object, found {kind}")
                     : SettingsNode.Of(document.RootElement);
             }
@@ -110,7 +111,8 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
                 + "below that name");
         }
 
-        var (nodes, errorsBefore) = (new ClusterNodes(path, errors), errors.Count);
+        var nodes = new ClusterNodes(path, errors);
+        var errorsBefore = errors.Count;
         foreach (var (name, section) in entries)
         {
             var own = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);

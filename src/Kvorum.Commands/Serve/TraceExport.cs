@@ -102,7 +102,8 @@ internal sealed class TraceExport : IDisposable
                 log.TraceExportFailed(collector);
             }
 
-            return _last = result;
+            _last = result;
+            return result;
         }
     }
 }

@@ -48,7 +48,8 @@ internal sealed class YamlReader(string text)
     {
         if (_parser.TryConsume<AnchorAlias>(out var alias))
         {
-            return ++_aliases <= AliasesMax && _anchors.TryGetValue(alias.Value, out var anchored)
+            _aliases++;
+            return _aliases <= AliasesMax && _anchors.TryGetValue(alias.Value, out var anchored)
                 ? anchored
                 : throw Unexpected($"at most {AliasesMax} aliases, each after its anchor");
         }

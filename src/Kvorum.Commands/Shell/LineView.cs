@@ -70,7 +70,9 @@ internal sealed class LineView
         var cursorAt = prompt.Length + cursor;
         var rows = new List<string>();
         var row = new StringBuilder();
-        var (column, cursorRow, cursorColumn) = (0, 0, 0);
+        var column = 0;
+        var cursorRow = 0;
+        var cursorColumn = 0;
         for (var at = 0; at <= whole.Length;)
         {
             // Reserve a cell after the text, so that the cursor never lies beyond the right margin.
@@ -86,7 +88,8 @@ internal sealed class LineView
 
             if (cursorAt >= at && cursorAt < at + length)
             {
-                (cursorRow, cursorColumn) = (rows.Count, column);
+                cursorRow = rows.Count;
+                cursorColumn = column;
             }
 
             row.Append(shown);

@@ -33,7 +33,8 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
             }
 
             hasQuotedReturn |= letter == '\r';
-            if (line.Append((char)letter).Length > LineLengthMax)
+            line.Append((char)letter);
+            if (line.Length > LineLengthMax)
             {
                 throw new UsageException(
                     $"stdin: expected lines of at most {LineLengthMax} characters, found a longer one.");
@@ -58,6 +59,9 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
     /// Trims a line, or empties a comment. It also removes a byte order mark, which concatenated files have on later
     /// lines.
     /// </summary>
-    private static string CommandOf(StringBuilder line) =>
-        line.ToString().TrimStart('\uFEFF', ' ', '\t') is not ['#', ..] and var text ? text.TrimEnd('\r') : "";
+    private static string CommandOf(StringBuilder line)
+    {
+        var text = line.ToString().TrimStart('\uFEFF', ' ', '\t');
+        return text.StartsWith('#') ? "" : text.TrimEnd('\r');
+    }
 }

@@ -45,7 +45,8 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
             _all = null;
         }
 
-        return View = view;
+        View = view;
+        return view;
     }
 
     /// <summary>

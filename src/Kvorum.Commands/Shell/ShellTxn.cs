@@ -24,10 +24,12 @@ internal static class ShellTxn
     private static string Lines(string line, CommandWord[] words)
     {
         List<string>[] parts = [[], [], []];
-        var (part, start) = (1, 0);
+        var part = 1;
+        var start = 0;
         if (words[0] is { Text: "if", IsQuoted: false })
         {
-            (part, start) = (0, 1);
+            part = 0;
+            start = 1;
         }
 
         for (var at = start; at <= words.Length; at++)
@@ -46,7 +48,8 @@ internal static class ShellTxn
             }
 
             parts[part].Add($"{line[words[start].Start..words[at - 1].End]}\n");
-            (part, start) = (keyword switch { "then" => 1, "else" => 2, _ => part }, at + 1);
+            part = keyword switch { "then" => 1, "else" => 2, _ => part };
+            start = at + 1;
         }
 
         return parts[1].Count + parts[2].Count > 0

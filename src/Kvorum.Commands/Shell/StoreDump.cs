@@ -31,7 +31,8 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
             {
                 if (!values.TryGetValue(item.Key, out var row))
                 {
-                    values.Add(item.Key, row = new Bytes?[pages.Length]);
+                    row = new Bytes?[pages.Length];
+                    values.Add(item.Key, row);
                 }
 
                 row[node] = item.Value;

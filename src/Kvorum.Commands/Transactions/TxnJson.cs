@@ -28,7 +28,8 @@ internal static class TxnJson
     {
         condition.WithOnly("key", "target", "operator", "value");
         var key = KeyOf(condition.Required("key"));
-        var (target, value) = (condition.Required("target"), condition.Required("value"));
+        var target = condition.Required("target");
+        var value = condition.Required("value");
         var sign = condition.Required("operator");
         var how = TxnPlace.ComparisonOf(sign.ToText()) ?? throw sign.Wrong("=, !=, > or <");
         return target.ToText() switch
@@ -61,7 +62,8 @@ internal static class TxnJson
         }
 
         _ = name == "get" ? what.WithOnly("key", "prefix", "limit", "keysOnly") : what.WithOnly("key", "prefix");
-        var (key, prefix) = (what.Find("key"), what.Find("prefix"));
+        var key = what.Find("key");
+        var prefix = what.Find("prefix");
         if (key is null == prefix is null)
         {
             throw what.Wrong("either 'key' or 'prefix'");

@@ -29,8 +29,11 @@ internal sealed partial class ItemOrder
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
     /// <summary>Returns an item's index among those created in one revision; 0 for other keys.</summary>
-    public static int IndexOf(Bytes key) =>
-        NameOf(key) is var name && KvorumItem().IsMatch(name) ? Convert.ToInt32(name[^4..], 16) : 0;
+    public static int IndexOf(Bytes key)
+    {
+        var name = NameOf(key);
+        return KvorumItem().IsMatch(name) ? Convert.ToInt32(name[^4..], 16) : 0;
+    }
 
     /// <summary>The key that exists while a consumer works on this item of a queue; null for other keys.</summary>
     public static Bytes? TakenKeyOf(Bytes key)
@@ -50,7 +53,8 @@ internal sealed partial class ItemOrder
 
         if (!_items.TryGetValue(collection, out var items))
         {
-            _items[collection.ToArray()] = items = [];
+            items = [];
+            _items[collection.ToArray()] = items;
         }
 
         // Ordinary ids look like the keys of etcd's queue, so there only a missing item displaces others.
@@ -82,11 +86,18 @@ internal sealed partial class ItemOrder
     /// The prefix of the item's collection; null for other keys. Keys with a lease, such as the markers of taken items,
     /// are never moved.
     /// </returns>
-    private static Bytes? CollectionOf(KeyValue then, KeyValue? now) =>
-        then.LeaseId == 0 && now is not { LeaseId: not 0 } && NameOf(then.Key) is var name
-        && (KvorumItem().IsMatch(name) || EtcdItem().IsMatch(name))
+    private static Bytes? CollectionOf(KeyValue then, KeyValue? now)
+    {
+        if (then.LeaseId != 0 || now is { LeaseId: not 0 })
+        {
+            return default;
+        }
+
+        var name = NameOf(then.Key);
+        return KvorumItem().IsMatch(name) || EtcdItem().IsMatch(name)
             ? new Bytes(then.Key.Memory[..^name.Length])
             : default(Bytes?);
+    }
 
     private static string NameOf(Bytes key) =>
         Encoding.Latin1.GetString(key.Span[(key.Span.LastIndexOf((byte)'/') + 1)..]);

@@ -23,7 +23,10 @@ internal sealed class LaterDeletes : IAsyncDisposable
     /// <param name="matters">Only these keys are remembered, so memory is bounded by the plan's size.</param>
     public LaterDeletes(KvorumClient cluster, KeyRange range, long previewed, Func<Bytes, bool> matters)
     {
-        (_cluster, _range, _revision, _matters) = (cluster, range, previewed, matters);
+        _cluster = cluster;
+        _range = range;
+        _revision = previewed;
+        _matters = matters;
         (_watcher, _batches) = Watch();
     }
 
@@ -46,7 +49,8 @@ internal sealed class LaterDeletes : IAsyncDisposable
             try
             {
                 await _next.WaitAsync(AskInterval, cancel).ConfigureAwait(false);
-                (_next, silence) = (null, TimeSpan.Zero);
+                _next = null;
+                silence = TimeSpan.Zero;
                 Take(_batches.Current);
             }
             catch (TimeoutException)
@@ -58,7 +62,8 @@ internal sealed class LaterDeletes : IAsyncDisposable
             catch (KvorumCompactedException e) when (!e.IsClusterReplaced)
             {
                 await _batches.DisposeAsync().ConfigureAwait(false);
-                (IsIncomplete, _next) = (true, null);
+                IsIncomplete = true;
+                _next = null;
                 _revision = Math.Max(_revision + 1, (e.CompactedRevision ?? revision) - 1);
                 (_watcher, _batches) = Watch();
             }

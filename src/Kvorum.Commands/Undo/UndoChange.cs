@@ -38,7 +38,8 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
     public static async IAsyncEnumerable<(KeyValue? Then, KeyValue? Now)> PairsAsync(
         IAsyncEnumerable<KeyValue> past, IAsyncEnumerable<KeyValue> present)
     {
-        var (left, right) = (past.GetAsyncEnumerator(), present.GetAsyncEnumerator());
+        var left = past.GetAsyncEnumerator();
+        var right = present.GetAsyncEnumerator();
         await using var closesLeft = left.ConfigureAwait(false);
         await using var closesRight = right.ConfigureAwait(false);
         var then = await NextAsync(left).ConfigureAwait(false);

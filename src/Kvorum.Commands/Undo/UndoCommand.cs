@@ -78,7 +78,8 @@ internal sealed class UndoCommand
 
     private async Task<int> RunAsync(ParseResult parsed, KvorumClient cluster, CancellationToken stop)
     {
-        var (prefix, to) = (parsed.GetRequiredValue(_prefix), TypedText.Clean(parsed.GetRequiredValue(_to)));
+        var prefix = parsed.GetRequiredValue(_prefix);
+        var to = TypedText.Clean(parsed.GetRequiredValue(_to));
         var moment = Moment.Parse("--to", to, TimeProvider.System);
         if (moment is { Revision: null, Time: null } || moment.Time > DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
@@ -270,7 +271,8 @@ internal sealed class UndoCommand
             ("changed_since_preview", tally.Changed, "written after the preview"),
             ("lease_ended", tally.LeaseEnded, "whose lease has ended"), ("too_large", tally.TooLarge, "too large"),
         ];
-        (result["to_revision"], result["written"]) = (plan.Target, tally.Written);
+        result["to_revision"] = plan.Target;
+        result["written"] = tally.Written;
         Array.ForEach(skipped, one => result[one.Name] = one.Count);
         var reasons = skipped.Where(one => one.Count > 0).Select(one => $" Skipped {one.Count} {one.Text}.");
         return Print(

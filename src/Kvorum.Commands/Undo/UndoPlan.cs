@@ -34,7 +34,11 @@ internal sealed class UndoPlan : IDisposable
     private Stream _file;
     private bool _isDraft;
 
-    private UndoPlan(string? path, Stream file) => (FilePath, _file) = (path, file);
+    private UndoPlan(string? path, Stream file)
+    {
+        FilePath = path;
+        _file = file;
+    }
 
     public UndoRequest Request { get; private set; } = new("", "", "", "");
 
@@ -169,12 +173,14 @@ internal sealed class UndoPlan : IDisposable
     public List<UndoChange> Next(int countMax, int bytesMax)
     {
         List<UndoChange> changes = [];
-        var (first, bytes) = ((int)Tally.Total, 0L);
+        var first = (int)Tally.Total;
+        var bytes = 0L;
         for (var i = first; i < Count && changes.Count < countMax && _order[i].Rank == _order[first].Rank; i++)
         {
             _file.Position = _order[i].Offset;
             var change = ReadChange();
-            if ((bytes += change.Size) > bytesMax && changes.Count > 0)
+            bytes += change.Size;
+            if (bytes > bytesMax && changes.Count > 0)
             {
                 break;
             }
@@ -188,7 +194,8 @@ internal sealed class UndoPlan : IDisposable
     /// <summary>Saves the progress without fsync. If it is lost, a resumed run only repeats some checks.</summary>
     public void Advance(UndoTally tally)
     {
-        (Tally, IsMoving) = (tally, false);
+        Tally = tally;
+        IsMoving = false;
         WriteHeader();
     }
 
@@ -247,8 +254,11 @@ internal sealed class UndoPlan : IDisposable
     private UndoChange ReadChange()
     {
         using var input = ReadRecord();
-        var (seen, lease, key) = (input.ReadInt64(), input.ReadInt64(), input.ReadBytes(input.ReadInt32()));
-        var value = input.ReadInt32() is >= 0 and var length ? input.ReadBytes(length) : default(Bytes?);
+        var seen = input.ReadInt64();
+        var lease = input.ReadInt64();
+        var key = input.ReadBytes(input.ReadInt32());
+        var length = input.ReadInt32(); // -1 for a delete.
+        var value = length >= 0 ? input.ReadBytes(length) : default(Bytes?);
         var change = new UndoChange(key, value, lease, seen);
         return input.BaseStream.Position == input.BaseStream.Length
             ? change
@@ -274,8 +284,11 @@ internal sealed class UndoPlan : IDisposable
         var magic = Read(Magic.Length).AsSpan();
         Require(magic.SequenceEqual(Magic) || magic.SequenceEqual(FirstMagic));
         using var input = ReadRecord();
-        (Previewed, Target) = (input.ReadInt64(), input.ReadInt64());
-        (var count, IsMoving, _) = (input.ReadInt64(), input.ReadInt64() == 1, input.ReadInt64());
+        Previewed = input.ReadInt64();
+        Target = input.ReadInt64();
+        var count = input.ReadInt64();
+        IsMoving = input.ReadInt64() == 1;
+        _ = input.ReadInt64(); // An unused field.
         Tally = new(input.ReadInt64(), input.ReadInt64(), input.ReadInt64(), input.ReadInt64());
         Request = new(input.ReadString(), input.ReadString(), input.ReadString(), input.ReadString());
         Goal = input.ReadString();

@@ -173,7 +173,8 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
 
     private void Note(UndoChange change, string reason)
     {
-        if (++_noted <= NotesMax)
+        _noted++;
+        if (_noted <= NotesMax)
         {
             notes.WriteLine($"Skipped {ByteText.Short(change.Key)}: {reason}.");
         }

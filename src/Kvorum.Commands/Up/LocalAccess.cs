@@ -60,7 +60,8 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
             await Console.Error.WriteLineAsync("Enabled authentication.").ConfigureAwait(false);
         }
 
-        (NeedsLogin, _wasSecured) = (true, true);
+        NeedsLogin = true;
+        _wasSecured = true;
         if (PasswordPath is not null)
         {
             await WarnIfOutdatedAsync(client.Options).ConfigureAwait(false);

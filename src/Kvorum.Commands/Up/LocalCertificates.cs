@@ -39,7 +39,8 @@ internal sealed class LocalCertificates(string dataDir)
             return false;
         }
 
-        var (from, until) = (now.AddDays(-1), now.AddDays(LifetimeDays));
+        var from = now.AddDays(-1);
+        var until = now.AddDays(LifetimeDays);
         using var caKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var ca = Request($"Kvorum local CA {Guid.NewGuid():N}", caKey, isCa: true).CreateSelfSigned(from, until);
 
