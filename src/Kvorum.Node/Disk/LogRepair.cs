@@ -213,16 +213,11 @@ internal sealed class LogRepair(
     private IEnumerable<LogEntry> WithinMemoryLimit(IEnumerable<LogEntry> entries)
     {
         var bytesLeft = options.Memory.RepairBytes;
-        foreach (var entry in entries)
+        return entries.TakeWhile(entry =>
         {
             bytesLeft -= KeptOverheadBytes + entry.Payload.Length;
-            if (bytesLeft < 0)
-            {
-                yield break;
-            }
-
-            yield return entry;
-        }
+            return bytesLeft >= 0;
+        });
     }
 
     private static string RangeOf(LogIndex from, LogIndex lastSeen)
