@@ -5,13 +5,15 @@ namespace Kvorum.RocksDb;
 /// <summary>Records, compaction, and loading a snapshot.</summary>
 public sealed partial class RocksEngine
 {
-    /// <summary>Rows that one piece of background work drops.</summary>
+    /// <summary>The number of rows that one maintenance step drops.</summary>
     private const int DroppedRowsMax = 1_024;
 
     /// <summary>The work list of a snapshot is written in batches of this size.</summary>
     private const long LoadedBytesMax = 1 << 20;
 
-    /// <summary>The row loaded last: whether it is a key's newest is known when the next one comes.</summary>
+    /// <summary>
+    /// The key of the last loaded row. That row is buffered until the next shows whether it is the key's newest.
+    /// </summary>
     private byte[] _loadedKey = [];
 
     private int _loadedKeyLength;
@@ -56,13 +58,13 @@ public sealed partial class RocksEngine
         {
             StoreSizes(_batch);
             _database.Write(_batch);
-            Enter(_newest.State); // The published view predates the drops, and would keep their rows.
+            Enter(_newest.State); // Take a new snapshot, because the current one would pin the dropped rows.
         }
 
         var isCounting = CountSlice();
         if (IsReclaimDue(isDropping: hasMore))
         {
-            ChooseCompression(); // After a start with a lower quota, nothing may have been published.
+            ChooseCompression(); // After a restart with a lower quota, no publish may have chosen the compression yet.
             _reclaimer.Request();
             _droppedBytes = 0;
         }
@@ -78,7 +80,8 @@ public sealed partial class RocksEngine
             return false;
         }
 
-        var (dropped, end) = (0, WorkAt(_newest.State.Compacted + 1));
+        var dropped = 0;
+        var end = WorkAt(_newest.State.Compacted + 1);
         using var cursor = _database.Iterate(_workStart, end);
         var isAtKey = cursor.Seek(_workStart);
         for (; isAtKey && dropped < DroppedRowsMax; isAtKey = cursor.MoveNext())
@@ -86,7 +89,8 @@ public sealed partial class RocksEngine
             var bytes = _isCounted || _count is not null
                 ? WorkEntry.Bytes(_database, cursor, _database.NewestReads)
                 : 1;
-            (_sizes, _droppedBytes) = (_sizes.Plus(0, -bytes), _droppedBytes + bytes);
+            _sizes = _sizes.Plus(0, -bytes);
+            _droppedBytes += bytes;
             dropped += WorkEntry.Drop(_database, cursor, _batch);
         }
 
@@ -97,7 +101,7 @@ public sealed partial class RocksEngine
 
     public void Clear()
     {
-        // What is loaded from now on is under a new generation, so that the state before stays until it is published.
+        // Load into a new generation, so that the old state stays intact until the new one is published.
         _staging.Clear();
         _batch.Clear();
         Array.ForEach(_loaders, loader => loader.Discard());
@@ -106,8 +110,12 @@ public sealed partial class RocksEngine
         EndCount();
         _stagedSizes = default;
         _generation++;
-        (_caches, _index) = (new ScanCaches(0), new ChangeIndex(_database, _generation)); // Views keep the old ones.
-        (_keyCount, _compacted, _workStart) = (0, 0, WorkAt(0));
+        // Open views keep the old caches.
+        _caches = new ScanCaches(0);
+        _index = new ChangeIndex(_database, _generation);
+        _keyCount = 0;
+        _compacted = 0;
+        _workStart = WorkAt(0);
     }
 
     public void Load(in Row row)
@@ -189,7 +197,9 @@ public sealed partial class RocksEngine
         }
     }
 
-    /// <summary>Removes what a snapshot replaced, or what is left of one that was not loaded to its end.</summary>
+    /// <summary>
+    /// Deletes the generations that a snapshot replaced, and any left by an incomplete snapshot load.
+    /// </summary>
     private void DropOtherGenerations()
     {
         if (_generation > 1)
@@ -198,7 +208,8 @@ public sealed partial class RocksEngine
         }
 
         // A needless range tombstone would keep the next snapshot's files out of the last level.
-        var (start, end) = (Keys.Generation(_generation + 1), Keys.Generation(uint.MaxValue));
+        var start = Keys.Generation(_generation + 1);
+        var end = Keys.Generation(uint.MaxValue);
         using var cursor = _database.Iterate(start, end);
         if (cursor.Seek(start))
         {

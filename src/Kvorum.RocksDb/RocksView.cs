@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A view of a <see cref="RocksEngine"/>: the moment it holds.</summary>
+/// <summary>A view of a <see cref="RocksEngine"/>, which holds a reference to one published state.</summary>
 internal sealed class RocksView(Moment moment) : IEngineView
 {
     private Moment? _moment = moment;
@@ -14,7 +14,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     public long CompactedRevision => Open.State.Compacted;
 
-    /// <summary>Rows read by history scans, by which tests bound the work.</summary>
+    /// <summary>The number of rows read by history scans. Tests use it to check their cost.</summary>
     internal long HistorySteps { get; private set; }
 
     private Moment Open
@@ -128,9 +128,11 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
                 last = revision;
                 HistorySteps++;
-                if (range.Contains(key)
+                var isInRange = range.Contains(key);
+                skipsMax -= isInRange ? 0 : 1;
+                if (isInRange
                     ? TryGetChange(open, key, revision, isDelete, out var row) && !visitor.Visit(row)
-                    : --skipsMax < 0)
+                    : skipsMax < 0)
                 {
                     return revision.Main - 1;
                 }
@@ -142,7 +144,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.LetGo();
 
-    /// <summary>Visits the newest rows from the cursor's on.</summary>
+    /// <summary>Visits the newest rows, starting at the cursor's position.</summary>
     internal static void ScanNewest<TVisitor>(
         IForwardCursor cursor, bool isAtKey, RowReader reader, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -156,7 +158,9 @@ internal sealed class RocksView(Moment moment) : IEngineView
     private static byte[]? GetNewest(Moment open, ReadOnlySpan<byte> key) =>
         open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
 
-    /// <returns>False if the compacted revision changed the key again: only its last change is left.</returns>
+    /// <returns>
+    /// False if the change is at the compacted revision, and a later change in that revision superseded it.
+    /// </returns>
     private static bool TryGetChange(Moment open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
     {
         var isCompacted = revision.Main == open.State.Compacted;
@@ -180,15 +184,15 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
         var stored = open.Database.Get(open.Reads, Keys.History(open.State.Generation, key, revision))
             ?? throw new EngineCorruptException("The engine's files are corrupt: a row of the history is missing.");
-        row = open.Reader.Read(key, stored.AsSpan(8), isDelete);
+        row = open.Reader.Read(key, stored.AsSpan(Rows.HistoryPrefixBytes), isDelete);
         return true;
     }
 
     /// <summary>
-    /// Leaves out what the compacted revision has dropped, even where it is still stored: how far the background work
-    /// has come must not show.
+    /// Visits the history of a range. Compacted rows are omitted even if they are still stored, because results must
+    /// not depend on the progress of background compaction.
     /// </summary>
-    /// <param name="steps">Falls below zero if the scan gives up.</param>
+    /// <param name="steps">The remaining row budget. It becomes negative if the scan stops for lack of budget.</param>
     private void ScanHistory<TVisitor>(
         in KeyRange range, long fromRevision, bool isWalk, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
@@ -199,13 +203,19 @@ internal sealed class RocksView(Moment moment) : IEngineView
         using var values = new ValueCursor(open, range, isWalk);
         var reader = open.Reader.InOrder(values);
 
-        // A tombstone of the compacted revision itself counts unless that revision put the key again: the next row
-        // tells.
+        // A tombstone at the compacted revision is visible unless the same revision put the key again, so hold it back
+        // until the next row is known.
         byte[]? waitingKey = null;
         var waiting = default(RowHeader);
         var wantsMore = true;
-        while (wantsMore && walk.MoveNext(fromRevision) && --steps >= 0)
+        while (wantsMore && walk.MoveNext(fromRevision))
         {
+            steps--;
+            if (steps < 0)
+            {
+                break;
+            }
+
             var header = walk.Header;
             wantsMore = waitingKey is null || (header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey))
                 || visitor.Visit(new Row(waitingKey, default, waiting));
@@ -218,7 +228,8 @@ internal sealed class RocksView(Moment moment) : IEngineView
 
             if (header.IsTombstone && header.Mod.Main == compacted)
             {
-                (waitingKey, waiting) = (walk.Key.ToArray(), header);
+                waitingKey = walk.Key.ToArray();
+                waiting = header;
             }
             else
             {

@@ -4,8 +4,7 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Walks over all stored versions of a range, by key, then rising revision: the history and the newest rows side by
-/// side.
+/// Iterates over all stored versions in a range, by key and then revision, by merging the history and the newest rows.
 /// </summary>
 internal sealed class RowWalk : IDisposable
 {
@@ -16,7 +15,7 @@ internal sealed class RowWalk : IDisposable
     private readonly Cursor _history;
     private readonly Cursor _newest;
 
-    /// <summary>Where the next move takes the history's cursor, if not to its next row.</summary>
+    /// <summary>The key that the history cursor seeks to on the next move; null to advance normally.</summary>
     private byte[]? _sought;
 
     private byte[] _historyKey = [];
@@ -30,8 +29,8 @@ internal sealed class RowWalk : IDisposable
     private bool _hasNewest;
     private bool _isAtHistory;
 
-    /// <param name="isWalk">It reads everything, so it reads ahead and leaves the cache to others.</param>
-    /// <param name="firstRevision">The versions of the range's first key before this one may be left out.</param>
+    /// <param name="isWalk">Whether this is a full scan, which reads ahead and does not fill the block cache.</param>
+    /// <param name="firstRevision">For the range's first key, versions before this revision may be skipped.</param>
     public RowWalk(Moment moment, in KeyRange range, bool isWalk = false, Revision firstRevision = default)
     {
         _generation = moment.State.Generation;
@@ -40,13 +39,14 @@ internal sealed class RowWalk : IDisposable
         _sought = Keys.History(_generation, range.Start, firstRevision);
     }
 
-    /// <summary>Valid until the next move, like the row.</summary>
+    /// <summary>The current row's key, valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _isAtHistory ? HistoryKey : NewestKey;
 
     public RowHeader Header { get; private set; }
 
     /// <summary>
-    /// From which main revision on the row is not the key's last; never for the newest one, unknown of tombstones.
+    /// The main revision that superseded the current row. It is <see cref="long.MaxValue"/> for a newest row, and for a
+    /// tombstone, whose successor is not recorded.
     /// </summary>
     public long Since { get; private set; }
 
@@ -57,13 +57,22 @@ internal sealed class RowWalk : IDisposable
     private ReadOnlySpan<byte> NewestKey => _newest.Key[Keys.PrefixBytes..];
 
     public Row Read(RowReader reader) =>
-        reader.Read(Key, _isAtHistory ? _history.Value[8..] : _newest.Value, Header.IsTombstone);
+        reader.Read(Key, _isAtHistory ? _history.Value[Rows.HistoryPrefixBytes..] : _newest.Value, Header.IsTombstone);
 
-    /// <param name="fromRevision">Rows that were superseded before it may be skipped, or repeated.</param>
-    /// <param name="toRevision">Rows after it may be skipped.</param>
+    /// <param name="fromRevision">Rows superseded before this revision may be skipped or repeated.</param>
+    /// <param name="toRevision">Rows after this revision may be skipped.</param>
     public bool MoveNext(long fromRevision = 0, long toRevision = long.MaxValue)
     {
-        _hasNewest = Steps++ == 0 ? _newest.SeekFirst() : _isAtHistory ? _hasNewest : _newest.MoveNext();
+        Steps++;
+        if (Steps == 1)
+        {
+            _hasNewest = _newest.SeekFirst();
+        }
+        else if (!_isAtHistory)
+        {
+            _hasNewest = _newest.MoveNext();
+        }
+
         if (_sought is not null || _isAtHistory)
         {
             _hasHistory = ReadKey(_sought is null ? MoveHistory(fromRevision, toRevision) : _history.Seek(_sought));
@@ -77,7 +86,7 @@ internal sealed class RowWalk : IDisposable
             Since = BinaryPrimitives.ReadInt64LittleEndian(stored);
             var isTombstone = Since == Rows.Tombstone;
             Since = isTombstone ? long.MaxValue : Since;
-            Header = Rows.Header(stored[8..], isTombstone);
+            Header = Rows.Header(stored[Rows.HistoryPrefixBytes..], isTombstone);
         }
         else if (_hasNewest)
         {
@@ -88,7 +97,7 @@ internal sealed class RowWalk : IDisposable
         return _isAtHistory || _hasNewest;
     }
 
-    /// <summary>Lets the next move skip the history of the keys before this one, which have no newest row.</summary>
+    /// <summary>Makes the next move skip to this key's history. The skipped keys must have no newest row.</summary>
     public void SkipTo(ReadOnlySpan<byte> key) => _sought = Keys.HistoryStart(_generation, key);
 
     public void Dispose()
@@ -100,7 +109,8 @@ internal sealed class RowWalk : IDisposable
     /// <summary>Seeks past the unwanted versions of a key that has many.</summary>
     private bool MoveHistory(long fromRevision, long toRevision)
     {
-        if (++_versions < StepsPerSeek || (Since >= fromRevision && Header.Mod.Main <= toRevision))
+        _versions++;
+        if (_versions < StepsPerSeek || (Since >= fromRevision && Header.Mod.Main <= toRevision))
         {
             return _history.MoveNext();
         }
@@ -117,8 +127,12 @@ internal sealed class RowWalk : IDisposable
         {
             var stored = _history.Key;
             var previous = HistoryKey;
-            (_historyKey, _previousKey) = (
-                _previousKey.Length < stored.Length ? new byte[stored.Length * 2] : _previousKey, _historyKey);
+            (_historyKey, _previousKey) = (_previousKey, _historyKey);
+            if (_historyKey.Length < stored.Length)
+            {
+                _historyKey = new byte[stored.Length * 2];
+            }
+
             _historyKeyLength = Keys.ReadHistory(stored, _historyKey);
             _versions = HistoryKey.SequenceEqual(previous) ? _versions : 0;
         }

@@ -4,10 +4,15 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Calls a non-public setter only where a read without it does not restore the value.</summary>
+/// <summary>
+/// Deserializes with non-public setters, but calls one only if its value is not restored without the call.
+/// </summary>
 internal static class PrivateSetters
 {
-    /// <summary>Whether the running read makes a call, given a test of its result. Without it, all are made.</summary>
+    /// <summary>
+    /// Decides whether the current read calls a setter, given a check for whether its value was restored. If null, all
+    /// setters are called.
+    /// </summary>
     [ThreadStatic]
     private static Func<Func<bool>, bool>? _isNeeded;
 
@@ -27,8 +32,10 @@ internal static class PrivateSetters
 
     public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
     {
-        // Calls are known by their order, which is the same in every pass.
-        var (outer, calls, needed) = (_isNeeded, new List<Func<bool>>(), new HashSet<int>());
+        // Setter calls are identified by their position in the call order, which is the same in every pass.
+        var outer = _isNeeded;
+        var calls = new List<Func<bool>>();
+        var needed = new HashSet<int>();
         _isNeeded = isRestored =>
         {
             calls.Add(isRestored);
@@ -38,7 +45,8 @@ internal static class PrivateSetters
         {
             while (true)
             {
-                var (value, count) = (JsonSerializer.Deserialize(json, type), needed.Count);
+                var value = JsonSerializer.Deserialize(json, type);
+                var count = needed.Count;
                 needed.UnionWith(Enumerable.Range(0, calls.Count).Where(i => !needed.Contains(i) && !calls[i]()));
                 if (needed.Count == count)
                 {
@@ -50,7 +58,7 @@ internal static class PrivateSetters
         }
         catch (Exception) when (calls.Count > 0)
         {
-            _isNeeded = null; // The type's own code may depend on a skipped value.
+            _isNeeded = null; // Retry with all setters: the type's own code may depend on a skipped value.
             return JsonSerializer.Deserialize(json, type);
         }
         finally

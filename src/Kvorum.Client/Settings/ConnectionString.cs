@@ -40,7 +40,7 @@ internal sealed class ConnectionString
                 ? text[..(at + "Password".Length)]
                 : text;
 
-            // Any other key may be the rest of a password.
+            // Do not quote an unknown key after Password, because it may be the rest of the password.
             throw new ArgumentException(
                 key.Contains(';') ? Malformed
                 : beforePassword.Contains(key, StringComparison.OrdinalIgnoreCase) ? $"Unknown key '{key}'; {expected}."
@@ -70,13 +70,19 @@ internal sealed class ConnectionString
 
     private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
 
-    /// <summary>For values that errors quote: after a wrong separator, they include the following settings.</summary>
-    private string? FindQuotable(string key, bool isPath = false) =>
-        Find(key) is var text && text is not null && text.Contains('=') && !(isPath && File.Exists(text))
+    /// <summary>
+    /// Returns a value that is safe to quote in errors. It rejects one with '=', because after a wrong separator a
+    /// value includes the following settings.
+    /// </summary>
+    private string? FindQuotable(string key, bool isPath = false)
+    {
+        var text = Find(key);
+        return text is not null && text.Contains('=') && !(isPath && File.Exists(text))
             ? throw new ArgumentException(
                 $"{key}: expected {(isPath ? "an existing file" : "one value")}, found text with '='. Separate "
                 + "settings with semicolons.")
             : text;
+    }
 
     private IReadOnlyList<Uri> ReadEndpoints(bool hasTls)
     {
@@ -97,7 +103,8 @@ internal sealed class ConnectionString
     private SslClientAuthenticationOptions? ReadTls()
     {
         var authority = FindQuotable("CaCert", isPath: true);
-        var (certificate, key) = (FindQuotable("Cert", isPath: true), FindQuotable("Key", isPath: true));
+        var certificate = FindQuotable("Cert", isPath: true);
+        var key = FindQuotable("Key", isPath: true);
         var hasFiles = (authority ?? certificate ?? key) is not null;
         var isOn = hasFiles;
         if (FindQuotable("Tls") is { } text && !bool.TryParse(text, out isOn))

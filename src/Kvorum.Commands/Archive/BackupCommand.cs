@@ -6,7 +6,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>'kvorum backup': what an archive can restore.</summary>
+/// <summary>'kvorum backup': lists and verifies archives and scheduled backups, and requests full backups.</summary>
 internal static class BackupCommand
 {
     private static readonly TimeSpan FullWaitMax = TimeSpan.FromMinutes(10);
@@ -25,7 +25,8 @@ internal static class BackupCommand
         {
             Description = $"A directory or s3://BUCKET/PREFIX{(name == "full" ? "" : "; or a node's --backup-dir")}.",
         };
-        var (command, options) = (new Command(name, description) { location }, new ArchiveOptions());
+        var command = new Command(name, description) { location };
+        var options = new ArchiveOptions();
         options.AddTo(command, replays: name == "verify");
         command.Add(OutputFormat.Option());
         command.SetAction((parsed, _) => Interruption.RunWithCleanupAsync(stop =>
@@ -69,7 +70,7 @@ internal static class BackupCommand
         return Print(parsed.Format(), surveys, backups, problems, success);
     }
 
-    /// <summary>A directory may be an archive, a --backup-dir or both.</summary>
+    /// <summary>Lists a location's timelines and scheduled backups. A directory may hold both.</summary>
     private static (IReadOnlyList<Survey>, IReadOnlyList<ScheduledBackup>) Contents(
         ArchiveSource archive, CancellationToken stop)
     {
@@ -81,7 +82,7 @@ internal static class BackupCommand
     {
         var timelines = Timeline.All(archive.Store, stop);
 
-        // A survey says why this is not an archive, or why --timeline names none of it.
+        // The scan applies --timeline, and throws a helpful error if no timeline is found.
         timelines = timelines.Count > 0 && archive.TimelineName is null
             ? timelines
             : [.. archive.Survey(stop).Select(survey => survey.Timeline)];
@@ -90,7 +91,8 @@ internal static class BackupCommand
             timelines,
             () =>
             {
-                if (waited++ >= FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
+                waited++;
+                if (waited > FullWaitMax.TotalSeconds || stop.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)))
                 {
                     throw new CommandFailedException(
                         ExitCode.Unavailable,

@@ -29,14 +29,16 @@ internal static class UserDeletion
     private static async Task<int> ReportAsync(ParseResult parsed, KvorumClient cluster, CancellationToken cancel)
     {
         await DeleteAsync(cluster, parsed.User(), cancel).ConfigureAwait(false);
-        var (result, note) = (new JsonObject { ["ok"] = true }, "");
+        var result = new JsonObject { ["ok"] = true };
+        var note = "";
         try
         {
             var (count, ids) = await cluster.Quotas.ListLeasesAsync(parsed.User(), ShownMax, cancel)
                 .ConfigureAwait(false);
             if (count > 0)
             {
-                (result["lease_count"], result["leases"]) = (count, ids.Select(LeaseText.Of).ToJson());
+                result["lease_count"] = count;
+                result["leases"] = ids.Select(LeaseText.Of).ToJson();
                 note = $"The user still holds {Leases(count)}: {string.Join(", ", ids.Select(LeaseText.Of))}"
                     + $"{(count > ids.Length ? $" and {count - ids.Length} more" : "")}.{Environment.NewLine}"
                     + "Repeat the command with --revoke-leases to revoke them and delete their keys.";
@@ -65,7 +67,7 @@ internal static class UserDeletion
         var user = parsed.User();
         var exists = (await cluster.Auth.ListUsersAsync(cancel).ConfigureAwait(false)).Contains(user);
 
-        // Before the deletion, so that nothing changes in a cluster that does not know whose leases are whose.
+        // Query first, so that a cluster that does not track lease owners fails before anything is deleted.
         var (held, _) = await cluster.Quotas.ListLeasesAsync(user, limit: 1, cancel).ConfigureAwait(false);
         if (exists || held == 0)
         {
@@ -88,7 +90,7 @@ internal static class UserDeletion
         }
     }
 
-    /// <summary>etcd's text for deleting root does not say what is wrong.</summary>
+    /// <summary>Deletes the user. Adds an explanation to etcd's unclear error for deleting root.</summary>
     private static async Task DeleteAsync(KvorumClient cluster, string user, CancellationToken cancel)
     {
         try

@@ -29,7 +29,8 @@ internal static class SnapshotCommand
         {
             Description = "The output file, created atomically; '-' for stdout.",
         };
-        var (output, client) = (OutputFormat.Option(), new ClientOptions());
+        var output = OutputFormat.Option();
+        var client = new ClientOptions();
         var command = new Command(
             "save", "Save a consistent copy of a running cluster's keys, leases and history.")
         {
@@ -135,8 +136,8 @@ internal static class SnapshotCommand
         return revision;
     }
 
-    /// <summary>etcd does not send its snapshot's revision.</summary>
-    /// <returns>Null if it cannot be read, which does not undo the save.</returns>
+    /// <summary>Reads the revision from a saved snapshot, because etcd does not send it.</summary>
+    /// <returns>Null if the revision cannot be read. The save still counts as successful.</returns>
     private static long? RevisionIn(FileStream file, string path, CancellationToken stop)
     {
         try

@@ -7,7 +7,7 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum health': the yes or no that a container engine or a script asks for.</summary>
+/// <summary>'kvorum health': a readiness or liveness probe for container engines and scripts.</summary>
 internal static class HealthCommand
 {
     private const string FailedCheck = "[-]";
@@ -26,7 +26,8 @@ internal static class HealthCommand
             "Check each endpoint's readiness. Exits with 1 if any is not ready, 4 if none responds.") { live };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var (timeout, path) = (cluster.Options.Timeout, parsed.GetValue(live) ? "/livez" : "/readyz");
+            var timeout = cluster.Options.Timeout;
+            var path = parsed.GetValue(live) ? "/livez" : "/readyz";
             var waits = parsed.GetValue<string?>("--timeout") is not null;
             var states = await Task.WhenAll(cluster.Options.Endpoints.Select(endpoint => waits
                 ? WaitAsync(cluster, endpoint, path, timeout, cancel)
@@ -43,12 +44,18 @@ internal static class HealthCommand
     {
         var clock = Stopwatch.StartNew();
         var state = await AskAsync(cluster, endpoint, path, timeout, cancel).ConfigureAwait(false);
-        while (state.Failure is not null && timeout - clock.Elapsed - Pause is var left && left > Pause)
+        while (state.Failure is not null)
         {
+            var left = timeout - clock.Elapsed - Pause;
+            if (left <= Pause)
+            {
+                break;
+            }
+
             await Task.Delay(Pause, cancel).ConfigureAwait(false);
             var next = await AskAsync(cluster, endpoint, path, left, cancel).ConfigureAwait(false);
 
-            // An attempt that the deadline cut short says less than the one before it.
+            // Keep the previous result if the deadline cut this attempt short, because it is more informative.
             state = next.HasAnswered || clock.Elapsed < timeout - Pause ? next : state;
         }
 
@@ -68,7 +75,9 @@ internal static class HealthCommand
         };
     }
 
-    /// <summary>Of a list of checks those that failed; of anything else all of it.</summary>
+    /// <summary>
+    /// Extracts the reasons of the failed checks, or returns the whole error if the response lists none.
+    /// </summary>
     private static string FailuresOf(RestResponse answer)
     {
         var failed = answer.Text.Split('\n')
@@ -100,6 +109,6 @@ internal static class HealthCommand
         ["reason"] = state.Failure,
     }).ToJson());
 
-    /// <param name="Failure">Null when it is well.</param>
+    /// <param name="Failure">The reason for the failure; null if the endpoint is healthy.</param>
     private sealed record State(Uri Endpoint, bool HasAnswered, string? Failure, FailureCauses Causes = default);
 }

@@ -25,17 +25,17 @@ internal static class AppendCommand
             var answer = await cluster.SendAsync(CallOf(name, text), cancel).ConfigureAwait(false);
             KeyCalls.Demand(answer);
             var done = JsonNode.Parse(answer.Body);
-            var (revision, items) = ((long?)done?["revision"], (long?)done?["results"]?[0]?["append"]?["count"]);
+            var revision = (long?)done?["revision"];
+            var items = (long?)done?["results"]?[0]?["append"]?["count"];
             OutputFormat.PrintDone(parsed.Format(), "OK", new() { ["revision"] = revision, ["items"] = items });
             return ExitCode.Done;
         });
     }
 
     /// <summary>
-    /// Adds a text to the list of a key: as a transaction, because its answer has the revision and the length of the
-    /// list.
+    /// Builds an append request. It is a transaction, whose response includes the revision and the list's length.
     /// </summary>
-    /// <exception cref="UsageException">It is no text.</exception>
+    /// <exception cref="UsageException">The item is not valid UTF-8.</exception>
     public static RestRequest CallOf(string key, byte[] text)
     {
         var item = Utf8.IsValid(text)

@@ -8,10 +8,10 @@ namespace Kvorum.Commands.Keys;
 /// <summary>Reads a range of keys page by page, all at one revision, and prints it.</summary>
 internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions options)
 {
-    /// <summary>A table is for eyes: it has this many keys at most, unless more are asked for.</summary>
+    /// <summary>The maximum number of rows in a table if --limit is not given.</summary>
     private const int TableRowsMax = 1_000;
 
-    /// <summary>JSON is written out at this size: escaped, a page can take six times its own.</summary>
+    /// <summary>The buffer size at which JSON is flushed. Escaping can make a page six times larger.</summary>
     private const int PendingBytesMax = 64 << 10;
 
     /// <param name="isAsciiOnly">
@@ -28,14 +28,15 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         _ => PrintTableAsync(cancel),
     };
 
-    /// <summary>The document is written while the pages come, however many they are.</summary>
+    /// <summary>Streams the JSON document as the pages arrive.</summary>
     private async Task PrintJsonAsync(CancellationToken cancel)
     {
         var output = Console.OpenStandardOutput();
         await using var ownsOutput = output.ConfigureAwait(false);
         var json = new Utf8JsonWriter(output, JsonOptions(OperatingSystem.IsWindows() && Console.IsOutputRedirected));
         await using var ownsJson = json.ConfigureAwait(false);
-        var (count, printed) = (-1L, 0L);
+        var count = -1L;
+        var printed = 0L;
         await foreach (var page in client.PagesAsync(range, options, cancel).ConfigureAwait(false))
         {
             if (count < 0)
@@ -83,7 +84,8 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
         var table = options.IsKeysOnly
             ? Terminal.Table("KEY", "REVISION", "VERSION", "LEASE")
             : Terminal.Table("KEY", "VALUE", "REVISION", "VERSION", "LEASE");
-        var (count, printed) = (0L, 0L);
+        var count = 0L;
+        var printed = 0L;
         var limited = options with { Limit = options.Limit ?? TableRowsMax };
         await foreach (var page in client.PagesAsync(range, limited, cancel).ConfigureAwait(false))
         {

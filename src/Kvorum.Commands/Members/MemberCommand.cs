@@ -7,7 +7,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Members;
 
-/// <summary>'kvorum member': who belongs to the cluster, and changes of that while it runs.</summary>
+/// <summary>'kvorum member': lists and changes the members of a running cluster.</summary>
 internal static class MemberCommand
 {
     private const int ConnectedColumn = 4;
@@ -66,7 +66,8 @@ internal static class MemberCommand
         command.Add(staysLearner);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
-            var (node, peerUrl) = (MemberName(parsed, name), place.PeerUrl(parsed));
+            var node = MemberName(parsed, name);
+            var peerUrl = place.PeerUrl(parsed);
             var isLearner = parsed.GetValue(staysLearner);
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), isLearner);
             var answer = await calls.ChangeAsync(HttpMethod.Post, "/v1/members", common.IsDryRun(parsed), body, cancel)
@@ -136,7 +137,9 @@ internal static class MemberCommand
         place.AddTo(command);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
-            var (gone, node, peerUrl) = (MemberName(parsed, old), MemberName(parsed, name), place.PeerUrl(parsed));
+            var gone = MemberName(parsed, old);
+            var node = MemberName(parsed, name);
+            var peerUrl = place.PeerUrl(parsed);
             var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), staysLearner: false);
             var answer = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(gone, "replace"), common.IsDryRun(parsed), body, cancel)
@@ -158,7 +161,7 @@ internal static class MemberCommand
         });
     }
 
-    /// <summary>Through etcd's API, which members of every release have.</summary>
+    /// <summary>Creates 'member update'. It uses etcd's API, which every release supports.</summary>
     private static Command Update()
     {
         var name = new Argument<string>("NAME") { Description = "The member; it may be down." };
@@ -171,7 +174,8 @@ internal static class MemberCommand
         var command = new Command("update", "Announce a member's new peer URL before its restart.") { name, peerUrl };
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
-            var (node, url) = (MemberName(parsed, name), PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl)));
+            var node = MemberName(parsed, name);
+            var url = PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl));
             var (report, _) = await new MemberCalls(cluster).ListAsync(cancel).ConfigureAwait(false);
             var member = report.Find(node) ?? throw new CommandFailedException(
                 ExitCode.Failed, $"Member: expected the name of a member, found '{node}'.");
@@ -184,7 +188,9 @@ internal static class MemberCommand
         });
     }
 
-    /// <summary>A repeated command finds a voter, and waits only if its promotion may still be in progress.</summary>
+    /// <summary>
+    /// Returns the wait for a promotion; null if the node was already a voter and no change can be in progress.
+    /// </summary>
     private static Func<Task<byte[]>>? VoterWait(MemberWait wait, byte[] answer, string node, CancellationToken cancel)
     {
         var report = MembersAnswer.Parse(answer);
@@ -197,7 +203,7 @@ internal static class MemberCommand
     private static string MemberName(ParseResult parsed, Argument<string> argument) =>
         OptionText.Read(argument.Name, parsed.GetRequiredValue(argument), SettingText.Name);
 
-    /// <summary>"joining for n3 (lost its data)".</summary>
+    /// <summary>Formats a member's kind, such as "joining for n3 (lost its data)".</summary>
     private static string KindOf(MemberReport member) =>
         $"{member.Kind}{(member.Replaces is { } old ? $" for {old}" : "")}{(member.MayVote ? "" : " (lost its data)")}";
 

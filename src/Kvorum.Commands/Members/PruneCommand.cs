@@ -9,7 +9,7 @@ namespace Kvorum.Commands.Members;
 /// <summary>'kvorum member prune': removes those of the named nodes that are members, one at a time.</summary>
 internal static class PruneCommand
 {
-    /// <summary>For each member.</summary>
+    /// <summary>The time limit for each member's removal.</summary>
     private static readonly TimeSpan WaitLimit = TimeSpan.FromMinutes(1);
 
     public static Command Create()
@@ -30,7 +30,8 @@ internal static class PruneCommand
             string[] unwanted =
                 [.. parsed.GetRequiredValue(names).Select(name => OptionText.Read(names.Name, name, SettingText.Name))];
             var (report, _) = await calls.ListAsync(cancel).ConfigureAwait(false);
-            var (removed, isDryRun) = (Plan(report, unwanted), parsed.GetValue(dryRun));
+            var removed = Plan(report, unwanted);
+            var isDryRun = parsed.GetValue(dryRun);
 
             // Not an error: a repeated run, and the Helm chart, name nodes that are already gone.
             string[] skipped = [.. unwanted.Except(removed)];
@@ -59,8 +60,8 @@ internal static class PruneCommand
     }
 
     /// <summary>
-    /// Failed members go first. Each later removal then lowers the margin, so if the remaining voters have a quorum,
-    /// every step has one.
+    /// Orders the removals, with failed members first. Each later removal only lowers the margin, so if the remaining
+    /// voters have a quorum, every intermediate membership has one.
     /// </summary>
     private static string[] Plan(MembersReport report, string[] unwanted)
     {
@@ -90,7 +91,8 @@ internal static class PruneCommand
     private static async Task<MembersReport> RemoveAsync(
         MemberCalls calls, string[] plan, int done, CancellationToken cancel)
     {
-        var (name, isAccepted) = (plan[done], false);
+        var name = plan[done];
+        var isAccepted = false;
         try
         {
             await calls.ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(name), isDryRun: false, null, cancel)

@@ -53,7 +53,8 @@ internal static class MigrateCommand
 
     private static Command WithRun(Command command, Func<MigrationRun, ParseResult, CancellationToken, Task> action)
     {
-        var (from, to) = (new SourceOptions(), new ClientOptions());
+        var from = new SourceOptions();
+        var to = new ClientOptions();
         from.AddTo(command);
         to.AddTo(command);
         command.SetAction((parsed, _) => Interruption.RunAsync(async stop =>
@@ -61,7 +62,7 @@ internal static class MigrateCommand
             var sourceOptions = from.Read(parsed, to.Timeout(parsed));
             var options = to.Read(parsed, to.Endpoints(parsed), to.Timeout(parsed));
 
-            // The target takes over the source's users, and from then on demands their credentials.
+            // Default to the source's credentials, because the target imports its users and then requires them.
             using var target = new KvorumClient(options.User is null
                 ? options with { User = sourceOptions.User, Password = sourceOptions.Password }
                 : options);

@@ -6,7 +6,7 @@ namespace Kvorum.Commands.Shell;
 /// <summary>A transaction on one line: JSON, or the lines of 'kvorum txn' joined by if, and, then and else.</summary>
 internal static class ShellTxn
 {
-    /// <exception cref="UsageException">It is malformed.</exception>
+    /// <exception cref="UsageException">The transaction is malformed.</exception>
     public static TxnPlan Read(string line, CommandWord[] words)
     {
         var text = words is [{ Text: ['{', ..] } json] ? json.Text : Lines(line, words);
@@ -16,7 +16,7 @@ internal static class ShellTxn
         }
         catch (UsageException e)
         {
-            // The position refers to text that the user did not type.
+            // Omit the line and column, which refer to the generated text.
             throw new UsageException($"txn: {e.Problem ?? e.Message}");
         }
     }
@@ -24,10 +24,12 @@ internal static class ShellTxn
     private static string Lines(string line, CommandWord[] words)
     {
         List<string>[] parts = [[], [], []];
-        var (part, start) = (1, 0);
+        var part = 1;
+        var start = 0;
         if (words[0] is { Text: "if", IsQuoted: false })
         {
-            (part, start) = (0, 1);
+            part = 0;
+            start = 1;
         }
 
         for (var at = start; at <= words.Length; at++)
@@ -46,7 +48,8 @@ internal static class ShellTxn
             }
 
             parts[part].Add($"{line[words[start].Start..words[at - 1].End]}\n");
-            (part, start) = (keyword switch { "then" => 1, "else" => 2, _ => part }, at + 1);
+            part = keyword switch { "then" => 1, "else" => 2, _ => part };
+            start = at + 1;
         }
 
         return parts[1].Count + parts[2].Count > 0

@@ -5,11 +5,11 @@ using Kvorum.Commands.Keys;
 namespace Kvorum.Commands.Transactions;
 
 /// <summary>
-/// Reads a transaction as POST /v1/txn takes it (docs/http-api.md), without "append" and with leases.
+/// Parses a transaction in the format of POST /v1/txn (docs/http-api.md), without "append" and with leases.
 /// </summary>
 internal static class TxnJson
 {
-    /// <exception cref="UsageException">It is none; the message says where and what was expected.</exception>
+    /// <exception cref="UsageException">The input is invalid; the message gives the position.</exception>
     public static TxnPlan Read(byte[] json)
     {
         var root = JsonValue.Parse(json).WithOnly("compare", "then", "else");
@@ -28,7 +28,8 @@ internal static class TxnJson
     {
         condition.WithOnly("key", "target", "operator", "value");
         var key = KeyOf(condition.Required("key"));
-        var (target, value) = (condition.Required("target"), condition.Required("value"));
+        var target = condition.Required("target");
+        var value = condition.Required("value");
         var sign = condition.Required("operator");
         var how = TxnPlace.ComparisonOf(sign.ToText()) ?? throw sign.Wrong("=, !=, > or <");
         return target.ToText() switch
@@ -61,7 +62,8 @@ internal static class TxnJson
         }
 
         _ = name == "get" ? what.WithOnly("key", "prefix", "limit", "keysOnly") : what.WithOnly("key", "prefix");
-        var (key, prefix) = (what.Find("key"), what.Find("prefix"));
+        var key = what.Find("key");
+        var prefix = what.Find("prefix");
         if (key is null == prefix is null)
         {
             throw what.Wrong("either 'key' or 'prefix'");
@@ -69,7 +71,7 @@ internal static class TxnJson
 
         return new TxnStep(
             name == "get" ? TxnStepKind.Get : TxnStepKind.Delete,
-            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // One of them is there.
+            prefix is not null ? prefix.ToBytes() : KeyOf(key!), // Exactly one of the two is set.
             IsPrefix: prefix is not null)
         {
             Limit = what.Find("limit")?.ToNumber(1),

@@ -3,13 +3,15 @@ using System.Globalization;
 
 namespace Kvorum.Harness.Report;
 
-/// <summary>Experiments that break nothing.</summary>
+/// <summary>Experiments that inject no faults.</summary>
 internal static class CalmExperiments
 {
-    /// <summary>A follower hears of a commit with the next heartbeat.</summary>
+    /// <summary>The time allowed for followers to learn of a commit, which the next heartbeat carries.</summary>
     private static readonly TimeSpan SpreadMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>An index counts what others did, too; then it is looked at again.</summary>
+    /// <summary>
+    /// The maximum number of attempts at measuring index growth, which a new leader's entry can distort.
+    /// </summary>
     private const int TriesMax = 3;
 
     private const int ReadsPerNode = 20;
@@ -41,7 +43,8 @@ internal static class CalmExperiments
 
     public static async Task WritesRaiseTheLogAsync(Trial trial)
     {
-        var (key, node) = ($"{trial.Prefix}pets", trial.Nodes[0]);
+        var key = $"{trial.Prefix}pets";
+        var node = trial.Nodes[0];
         await ExpectRiseAsync(
             trial, 1, $"PUT [\"cat\"] on {node}", () => trial.Cluster.PutAsync(node, key, "cat", trial.Cancel))
             .ConfigureAwait(false);
@@ -74,7 +77,8 @@ internal static class CalmExperiments
     public static async Task ReadsAreNeverOlderAsync(Trial trial)
     {
         await trial.LeaderAsync().ConfigureAwait(false);
-        var (key, writer) = ($"{trial.Prefix}number", trial.Nodes[0]);
+        var key = $"{trial.Prefix}number";
+        var writer = trial.Nodes[0];
         var acknowledged = 0;
         using var over = new CancellationTokenSource();
         trial.Did($"A client writes 1, 2, 3, … to {writer} while others read from the remaining nodes.");
@@ -107,7 +111,8 @@ internal static class CalmExperiments
 
         async Task<(int Count, string? Older)> ReadAsync(string node)
         {
-            var (count, older) = (0, (string?)null);
+            var count = 0;
+            string? older = null;
             while (!over.IsCancellationRequested)
             {
                 var before = Volatile.Read(ref acknowledged);
@@ -136,7 +141,9 @@ internal static class CalmExperiments
             equal is not null);
     }
 
-    /// <summary>Does something, and expects that every index is higher by so many entries on every node.</summary>
+    /// <summary>
+    /// Runs an action, and expects it to raise every index on every node by the given number of entries.
+    /// </summary>
     private static async Task ExpectRiseAsync(Trial trial, ulong entries, string what, Func<Task<WriteAnswer>> act)
     {
         for (var attempt = 1; ; attempt++)

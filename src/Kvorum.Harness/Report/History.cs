@@ -1,6 +1,6 @@
 namespace Kvorum.Harness.Report;
 
-/// <summary>What is left of the writes of an experiment, on every node.</summary>
+/// <summary>Checks which of an experiment's writes each node has at the end.</summary>
 internal static class History
 {
     /// <summary>
@@ -28,8 +28,8 @@ internal static class History
             trial.Expect(expectation.Expected, expectation.Seen, expectation.IsMet);
         }
 
-        var (acknowledged, refused) = (
-            ItemsOf(writer.Writes, WriteOutcome.Acknowledged), ItemsOf(writer.Writes, WriteOutcome.Refused));
+        var acknowledged = ItemsOf(writer.Writes, WriteOutcome.Acknowledged);
+        var refused = ItemsOf(writer.Writes, WriteOutcome.Refused);
         var unknown = ItemsOf(writer.Writes, WriteOutcome.Unknown);
         var effective = found.Values.First().Count(unknown.Contains);
         trial.Figure(
@@ -38,7 +38,7 @@ internal static class History
             + (unknown.Count == 0 ? "" : Trial.Text($", of which {effective} took effect")));
     }
 
-    /// <param name="found">What each node has itself, in its order.</param>
+    /// <param name="found">The items that each node holds locally, in order.</param>
     public static IEnumerable<Expectation> Judge(
         IReadOnlyList<TestWrite> writes, IReadOnlyDictionary<string, string[]> found)
     {
@@ -52,7 +52,8 @@ internal static class History
             different.Length == 0);
 
         var acknowledged = ItemsOf(writes, WriteOutcome.Acknowledged);
-        var (missing, twice) = (new List<string>(), new List<string>());
+        var missing = new List<string>();
+        var twice = new List<string>();
         foreach (var (node, items) in found)
         {
             var times = items.CountBy(item => item).ToDictionary(StringComparer.Ordinal);

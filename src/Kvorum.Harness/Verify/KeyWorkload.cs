@@ -5,11 +5,16 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>One round's concurrent reads, writes and transactions, on keys of its own, and their history.</summary>
+/// <summary>
+/// Runs one round's concurrent reads, writes and transactions under a key prefix, and records their history.
+/// </summary>
 internal sealed class KeyWorkload(
     ProcessCluster cluster, RunStatistics statistics, string prefix, int rate, bool hasAllSizes)
 {
-    /// <summary>Bounds the history: apart from lists and sized values, its values are short or digests.</summary>
+    /// <summary>
+    /// The maximum number of operations per round. This bounds the history's memory, as most values are short or
+    /// hashed.
+    /// </summary>
     public const int OperationsMax = 20_000;
 
     private const int OperationsPerList = 500;
@@ -18,7 +23,7 @@ internal sealed class KeyWorkload(
     private const int LargeBytesMax = 1_400_000;
     private const int SizedValuesMax = 100;
 
-    /// <summary>Enough random digits to make a value unique, as the checkers require.</summary>
+    /// <summary>The smallest random value. It has enough digits to be unique, which the checkers require.</summary>
     private const int SizedBytesMin = 15;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -52,8 +57,14 @@ internal sealed class KeyWorkload(
         return [.. clients.Select(async (client, id) =>
         {
             var own = new Random(random.Next());
-            while (!finish.IsCancellationRequested && Interlocked.Increment(ref _started) is <= OperationsMax and var n)
+            while (!finish.IsCancellationRequested)
             {
+                var n = Interlocked.Increment(ref _started);
+                if (n > OperationsMax)
+                {
+                    break;
+                }
+
                 var pause = Task.Delay(TimeSpan.FromSeconds(own.NextDouble() * 2 * clients.Length / rate), finish);
                 var isRest = client.Node is not null && own.Next(2) == 0;
                 await RunAsync(id, client.Node, isRest, Generate(own, n, client.Writes, isRest), cancel);
@@ -62,25 +73,30 @@ internal sealed class KeyWorkload(
         })];
     }
 
+    private static bool TryReserve(ref int used, int max) => Interlocked.Increment(ref used) <= max;
+
     private Step[] Generate(Random random, int number, bool writes, bool isRest)
     {
-        var (register, side) = (random.Next(Registers), random.Next(2));
-        var (key, other) = ($"{prefix}k{register}", $"{prefix}k{(register + 1) % Registers}");
+        var register = random.Next(Registers);
+        var side = random.Next(2);
+        var key = $"{prefix}k{register}";
+        var other = $"{prefix}k{(register + 1) % Registers}";
         var lists = $"{prefix}list{number / OperationsPerList}-";
-        var (list, otherList) = (lists + side, lists + (1 - side));
-        if (HasLargeValues && random.Next(4) == 0 && Interlocked.Increment(ref _largeValues) <= LargeValuesMax)
+        var list = lists + side;
+        var otherList = lists + (1 - side);
+        if (HasLargeValues && random.Next(4) == 0 && TryReserve(ref _largeValues, LargeValuesMax))
         {
             const int Min = WatchEvent.VerbatimBytesMax;
             var size = hasAllSizes ? SizeScale.Draw(random, Min, LargeBytesMax) : random.Next(Min, LargeBytesMax);
             return Sized("large", size);
         }
 
-        if (hasAllSizes && random.Next(10) == 0 && Interlocked.Increment(ref _sizedValues) <= SizedValuesMax)
+        if (hasAllSizes && random.Next(10) == 0 && TryReserve(ref _sizedValues, SizedValuesMax))
         {
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }
 
-        // Appends come last because etcd's API has none.
+        // Appends are the last cases, so that gRPC clients can skip them: etcd's API has no append.
         return random.Next(!writes ? 3 : isRest ? 12 : 8) switch
         {
             0 => [Read(key)],

@@ -13,7 +13,7 @@ internal sealed class RunStatistics
 {
     private const double MiB = 1 << 20;
 
-    /// <summary>This long without an acknowledged write is an outage.</summary>
+    /// <summary>The time without an acknowledged write that counts as an outage.</summary>
     private static readonly TimeSpan OutageMin = TimeSpan.FromSeconds(10);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -83,7 +83,9 @@ internal sealed class RunStatistics
                 Latency.Add("p99", now, _latencies.Quantile(0.99).TotalMilliseconds);
             }
 
-            (_latencies, _failures, _lastSample) = (new(), 0, now);
+            _latencies = new();
+            _failures = 0;
+            _lastSample = now;
         }
 
         foreach (var node in nodes.Where(node => node.IsRunning))

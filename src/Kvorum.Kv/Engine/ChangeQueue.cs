@@ -3,12 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The rows written since the last compaction, by rising revision: the work list of compaction, and the index in which
-/// a watch finds what it has missed.
+/// The rows written since the last compaction, in revision order. Compaction uses it as its work list, and watches use
+/// it to find missed events.
 /// </summary>
 /// <remarks>
-/// A position is used only once, so views read while the writer adds and removes. A view keeps every row that was in
-/// the queue when it was opened.
+/// Positions are never reused, so views can read while the writer adds and removes. A view retains every row that was
+/// in the queue when it was opened.
 /// </remarks>
 internal sealed class ChangeQueue(Arena arena)
 {
@@ -62,28 +62,38 @@ internal sealed class ChangeQueue(Arena arena)
     /// <summary>The position of the first row at or after a revision.</summary>
     public long Find(Revision revision)
     {
-        var (low, high) = (Start, End);
+        var low = Start;
+        var high = End;
         while (low < high)
         {
             var middle = low + ((high - low) / 2);
-            var isBefore = this[middle] is var row
-                && (row == 0 || new Revision(arena.Head(row).Main, arena.Head(row).Sub).CompareTo(revision) < 0);
-            (low, high) = isBefore ? (middle + 1, high) : (low, middle);
+            var row = this[middle];
+            var isBefore = row == 0 || new Revision(arena.Head(row).Main, arena.Head(row).Sub).CompareTo(revision) < 0;
+            if (isBefore)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low;
     }
 
-    /// <summary>A queued row lies at another address now.</summary>
+    /// <summary>Updates the address of a queued row that was moved.</summary>
     public void Move(in RowHead head, ulong from, ulong to)
     {
         var position = Find(new Revision(head.Main, head.Sub));
-        Invariant.Holds(position < _end && this[position] == from, "A queued row stands in the queue at its revision.");
+        Invariant.Holds(position < _end && this[position] == from, "A queued row is in the queue at its revision.");
         Volatile.Write(ref BlockOf(position).AsSpan()[(int)(position % EntriesPerBlock)], to);
     }
 
-    /// <summary>Restores the order after rows were loaded key by key.</summary>
-    /// <param name="compacted">Rows before this revision leave the queue, unless they supersede something.</param>
+    /// <summary>Sorts the queue by revision, after a snapshot's rows were loaded in key order.</summary>
+    /// <param name="compacted">
+    /// Rows before this revision are dequeued, unless they are tombstones or supersede older rows.
+    /// </param>
     public void Order(long compacted)
     {
         for (var loaded = _end; _start < loaded;)
@@ -101,10 +111,12 @@ internal sealed class ChangeQueue(Arena arena)
         }
 
         var count = (int)(_end - _start);
-        var (rows, keys) = (new ulong[count], new long[count]);
+        var rows = new ulong[count];
+        var keys = new long[count];
         for (var i = 0; i < count; i++)
         {
-            keys[i] = arena.Head(rows[i] = RemoveFirst()).Main;
+            rows[i] = RemoveFirst();
+            keys[i] = arena.Head(rows[i]).Main;
         }
 
         Array.Sort(keys, rows);
@@ -124,11 +136,15 @@ internal sealed class ChangeQueue(Arena arena)
         }
     }
 
-    private ulong[]? BlockOf(long position) =>
-        _blocks is var blocks && (position / EntriesPerBlock) - blocks.First is >= 0 and var index
-            ? blocks.Items[index]
-            : null;
+    private ulong[]? BlockOf(long position)
+    {
+        var blocks = _blocks;
+        var index = (position / EntriesPerBlock) - blocks.First;
+        return index >= 0 ? blocks.Items[index] : null;
+    }
 
-    /// <param name="First">The number of the first item. Items before the start and after the end are null.</param>
+    /// <param name="First">
+    /// The block number of the first item. Items outside the queue's current extent are null.
+    /// </param>
     private sealed record Blocks(long First, ulong[]?[] Items);
 }

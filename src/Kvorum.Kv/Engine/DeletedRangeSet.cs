@@ -1,10 +1,10 @@
 namespace Kvorum.Kv;
 
-/// <summary>No key from the start up to the excluded end exists at a time or later.</summary>
-/// <param name="Since">That time, in the engine's own unit.</param>
+/// <summary>A key range, with an exclusive end, that has had no live key since a given time.</summary>
+/// <param name="Since">The time since which the range is empty, in a unit that the engine chooses.</param>
 internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 {
-    /// <summary>How often the run that a scan found was split to give this part.</summary>
+    /// <summary>How many splits of the originally cached range produced this part.</summary>
     public int Splits { get; init; }
 
     public int Bytes => 128 + Start.Length + End.Length;
@@ -16,35 +16,42 @@ internal sealed record DeletedRange(byte[] Start, byte[] End, long Since)
 
 /// <summary>An immutable state of <see cref="DeletedRanges"/>.</summary>
 /// <param name="Ranges">Sorted and disjoint.</param>
-/// <param name="Latest">No range is empty since a later time.</param>
+/// <param name="Latest">An upper bound of <see cref="DeletedRange.Since"/> over all ranges.</param>
 internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
 {
-    /// <summary>Beyond this, the ranges that were split most often are forgotten.</summary>
+    /// <summary>The size limit. Beyond it, the ranges that were split most often are evicted.</summary>
     public const int BytesMax = 256 * 1024;
 
-    /// <summary>A scan is about to add a run, and must not if a key is created meanwhile.</summary>
+    /// <summary>
+    /// Whether a scan is about to add a range. Creating a key clears the flag, which makes that attempt fail.
+    /// </summary>
     public bool IsAdding { get; init; }
 
     private long Bytes { get; init; }
 
-    /// <summary>The range with this key, if it was empty at that time.</summary>
+    /// <summary>Returns the range that contains the key, if it was already empty at the given time.</summary>
     public DeletedRange? Find(ReadOnlySpan<byte> key, long time) =>
         Search(key) is >= 0 and var index && Ranges[index].Since <= time ? Ranges[index] : null;
 
     /// <summary>The first range that ends after this key.</summary>
-    public DeletedRange? FindNext(ReadOnlySpan<byte> key) =>
-        Ranges.ElementAtOrDefault(Search(key) is var index && index >= 0 ? index : ~index);
+    public DeletedRange? FindNext(ReadOnlySpan<byte> key)
+    {
+        var index = Search(key);
+        return Ranges.ElementAtOrDefault(index >= 0 ? index : ~index);
+    }
 
     /// <summary>The last range that starts before this key.</summary>
-    public DeletedRange? FindPrevious(ReadOnlySpan<byte> key) => Ranges.ElementAtOrDefault(
-        Search(key) is var index && index < 0 ? ~index - 1
-        : key.SequenceEqual(Ranges[index].Start) ? index - 1
-        : index);
+    public DeletedRange? FindPrevious(ReadOnlySpan<byte> key)
+    {
+        var index = Search(key);
+        var previous = index < 0 ? ~index - 1 : key.SequenceEqual(Ranges[index].Start) ? index - 1 : index;
+        return Ranges.ElementAtOrDefault(previous);
+    }
 
     public bool Covers(DeletedRange run) => run.IsEmpty
         || (Find(run.Start, long.MaxValue) is { } known && run.End.AsSpan().SequenceCompareTo(known.End) <= 0);
 
-    /// <summary>Splits the range with this key.</summary>
+    /// <summary>Returns a set without the key, by splitting the range that contains it.</summary>
     public DeletedRangeSet Without(ReadOnlySpan<byte> key)
     {
         if (Search(key) is not (>= 0 and var index))
@@ -57,11 +64,13 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         return Replace(index, index + 1, Array.FindAll(parts, static part => !part.IsEmpty), Latest);
     }
 
-    /// <summary>Replaces the ranges that a run overlaps by their union with it.</summary>
+    /// <summary>Returns a set in which the given range is added and merged with those that it overlaps.</summary>
     public DeletedRangeSet With(DeletedRange run)
     {
-        var (head, tail) = (Search(run.Start), Search(run.End));
-        var (from, to) = (head >= 0 ? head : ~head, tail >= 0 ? tail + 1 : ~tail);
+        var head = Search(run.Start);
+        var tail = Search(run.End);
+        var from = head >= 0 ? head : ~head;
+        var to = tail >= 0 ? tail + 1 : ~tail;
         var merged = new DeletedRange(
             head >= 0 ? Ranges[head].Start : run.Start,
             tail >= 0 ? Ranges[tail].End : run.End,
@@ -72,11 +81,19 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
     /// <returns>The index of the range with the key, or else the complement of the next range's index.</returns>
     private int Search(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, Ranges.Length);
+        var low = 0;
+        var high = Ranges.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(Ranges[middle].End) < 0 ? (low, middle) : (middle + 1, high);
+            if (key.SequenceCompareTo(Ranges[middle].End) < 0)
+            {
+                high = middle;
+            }
+            else
+            {
+                low = middle + 1;
+            }
         }
 
         return low < Ranges.Length && key.SequenceCompareTo(Ranges[low].Start) >= 0 ? low : ~low;
@@ -88,11 +105,15 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
         var bytes = Bytes + BytesOf(added) - BytesOf(Ranges[from..to]);
         if (bytes > BytesMax)
         {
-            // Half of the bytes go at once, so that few changes pay for the sorting.
+            // Evict down to half of the limit, to amortize the cost of sorting.
             var sum = 0;
             var kept = ranges.Index()
                 .OrderBy(static entry => entry.Item.Splits).ThenByDescending(static entry => entry.Item.Since)
-                .TakeWhile(entry => (sum += entry.Item.Bytes) <= BytesMax / 2);
+                .TakeWhile(entry =>
+                {
+                    sum += entry.Item.Bytes;
+                    return sum <= BytesMax / 2;
+                });
             ranges = [.. kept.OrderBy(static entry => entry.Index).Select(static entry => entry.Item)];
             bytes = BytesOf(ranges);
         }

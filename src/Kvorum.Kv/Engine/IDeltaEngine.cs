@@ -11,13 +11,15 @@ public interface IDeltaEngine : IEngine
 {
     internal const int ListBytesPerDeltaDefault = 256;
 
-    /// <summary>A chain may have about one delta per this many bytes of list. More favours reads over space.</summary>
+    /// <summary>
+    /// The list bytes per delta, which bounds a chain's length. A higher value makes reads faster but uses more space.
+    /// </summary>
     int ListBytesPerDelta => ListBytesPerDeltaDefault;
 
-    /// <summary>As <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>
+    /// <summary>Like <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>
     void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 
-    /// <summary>As <see cref="IEngine.Load"/>, for a delta to the row loaded last.</summary>
+    /// <summary>Like <see cref="IEngine.Load"/>, for a delta to the row loaded last.</summary>
     void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 }
 

@@ -5,8 +5,8 @@ namespace Kvorum.Kv;
 /// evenly spaced keys as samples. A later count within that range visits only the keys outside its first and last
 /// sample, and corrects the rest by the creations and deletions between the two revisions.
 /// </summary>
-/// <remarks><see cref="Record"/> belongs to the engine's writer; any thread may count.</remarks>
-/// <param name="revision">No key was created or deleted after this one so far.</param>
+/// <remarks>Only the engine's writer may call <see cref="Record"/>. Any thread may count.</remarks>
+/// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
 public sealed class KeyCounter(long revision)
 {
     private const int StrideMin = 128;
@@ -16,7 +16,7 @@ public sealed class KeyCounter(long revision)
     private const int SampleOverheadBytes = 32;
     private const int LogBytes = 1 << 20;
 
-    /// <summary>The most recently sampled first.</summary>
+    /// <summary>The sampled ranges, most recently sampled first.</summary>
     private volatile Samples[] _ranges = [];
 
     private long _uses;
@@ -24,14 +24,15 @@ public sealed class KeyCounter(long revision)
     private volatile KeyLog? _log;
     private volatile bool _isLogWanted;
 
-    /// <summary>Notes that a key is created or deleted, before that revision is published.</summary>
+    /// <summary>Records the creation or deletion of a key. Call it before that revision is published.</summary>
     public void Record(ReadOnlySpan<byte> key, long revision, bool isCreated)
     {
         if (_log?.TryAppend(key, revision, isCreated) is not true && (_isLogWanted || _log is not null))
         {
             var next = _isLogWanted ? new KeyLog(_lastChange, LogBytes) : null;
             next?.TryAppend(key, revision, isCreated);
-            (_log, _isLogWanted) = (next, false);
+            _log = next;
+            _isLogWanted = false;
         }
 
         Volatile.Write(ref _lastChange, Math.Max(_lastChange, revision));
@@ -60,7 +61,8 @@ public sealed class KeyCounter(long revision)
                 continue;
             }
 
-            var (from, to) = (samples.Keys[first], samples.Keys[last]);
+            var from = samples.Keys[first];
+            var to = samples.Keys[last];
             if (GrowthOf(KeyRange.Between(from, to), samples.Revision, atRevision) is { } growth)
             {
                 Use(samples);
@@ -102,20 +104,29 @@ public sealed class KeyCounter(long revision)
         return sum;
     }
 
-    private void Use(Samples samples) => (_isLogWanted, samples.LastUse) = (true, Interlocked.Increment(ref _uses));
+    private void Use(Samples samples)
+    {
+        _isLogWanted = true;
+        samples.LastUse = Interlocked.Increment(ref _uses);
+    }
 
-    /// <summary>Of two concurrent calls one may be lost, which costs only another count.</summary>
+    /// <summary>Caches the samples. One of two concurrent updates may be lost, which only causes a recount.</summary>
     private void Keep(Samples samples)
     {
         Use(samples);
-        var (others, bytes) = (Array.FindAll(_ranges, other => !other.IsOf(samples.Range)), samples.Bytes);
+        var others = Array.FindAll(_ranges, other => !other.IsOf(samples.Range));
+        var bytes = samples.Bytes;
         if (others.Length >= SampledRangesMax || bytes + others.Sum(other => other.Bytes) > TotalBytesMax)
         {
-            // A quarter goes at once, so that few counts pay for the sorting.
+            // Evict down to three quarters of the limits, to amortize the cost of sorting.
             others =
             [
                 .. others.OrderByDescending(other => other.LastUse).Take(SampledRangesMax / 4 * 3)
-                    .TakeWhile(kept => (bytes += kept.Bytes) <= TotalBytesMax / 4 * 3),
+                    .TakeWhile(kept =>
+                    {
+                        bytes += kept.Bytes;
+                        return bytes <= TotalBytesMax / 4 * 3;
+                    }),
             ];
         }
 
@@ -144,7 +155,7 @@ public sealed class KeyCounter(long revision)
 
         public long Revision => revision;
 
-        /// <summary>Of all keys in the range.</summary>
+        /// <summary>The number of all keys in the range, sampled or not.</summary>
         public long Count { get; set; }
 
         public long LastUse { get; set; }
@@ -161,11 +172,19 @@ public sealed class KeyCounter(long revision)
 
         public int CountBefore(ReadOnlySpan<byte> key)
         {
-            var (low, high) = (0, Keys.Count);
+            var low = 0;
+            var high = Keys.Count;
             while (low < high)
             {
                 var middle = (low + high) / 2;
-                (low, high) = key.SequenceCompareTo(Keys[middle]) > 0 ? (middle + 1, high) : (low, middle);
+                if (key.SequenceCompareTo(Keys[middle]) > 0)
+                {
+                    low = middle + 1;
+                }
+                else
+                {
+                    high = middle;
+                }
             }
 
             return low;
@@ -178,7 +197,8 @@ public sealed class KeyCounter(long revision)
             if (Bytes > SampleBytesMax)
             {
                 Bytes -= Keys.Where((_, index) => index % 2 == 1).Sum(gone => gone.Length + SampleOverheadBytes);
-                (Keys, Stride) = ([.. Keys.Where((_, index) => index % 2 == 0)], 2 * Stride);
+                Keys = [.. Keys.Where((_, index) => index % 2 == 0)];
+                Stride = 2 * Stride;
             }
         }
     }
@@ -200,7 +220,9 @@ public sealed class KeyCounter(long revision)
 
         public bool Visit(in Row row)
         {
-            if ((samples.Count++ & (samples.Stride - 1)) == 0)
+            var isSample = (samples.Count & (samples.Stride - 1)) == 0; // The stride is a power of two.
+            samples.Count++;
+            if (isSample)
             {
                 samples.Add(row.Key);
             }

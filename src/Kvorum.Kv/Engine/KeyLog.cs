@@ -5,7 +5,7 @@ namespace Kvorum.Kv;
 /// <summary>Keys that changed after a revision, in a fixed buffer. One thread appends while others read.</summary>
 internal sealed class KeyLog(long after, int bytesMax)
 {
-    /// <summary>The revision, negated for a deletion, and the key's length.</summary>
+    /// <summary>The size of an entry's header: the revision (negated for a deletion) and the key's length.</summary>
     private const int HeaderBytes = sizeof(long) + sizeof(int);
 
     private readonly byte[] _bytes = LargeArray.Allocate(bytesMax);
@@ -34,14 +34,16 @@ internal sealed class KeyLog(long after, int bytesMax)
         if (offset >= _length)
         {
             key = default;
-            (revision, isCreated) = (0, false);
+            revision = 0;
+            isCreated = false;
             return false;
         }
 
         var entry = _bytes.AsSpan(offset);
         var signed = BinaryPrimitives.ReadInt64LittleEndian(entry);
         key = entry.Slice(HeaderBytes, BinaryPrimitives.ReadInt32LittleEndian(entry[sizeof(long)..]));
-        (revision, isCreated) = (Math.Abs(signed), signed > 0);
+        revision = Math.Abs(signed);
+        isCreated = signed > 0;
         offset += HeaderBytes + key.Length;
         return true;
     }

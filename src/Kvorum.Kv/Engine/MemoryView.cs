@@ -3,7 +3,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Kv;
 
-/// <summary>A view of a <see cref="MemoryEngine"/>: the published moment it holds open, and nothing else.</summary>
+/// <summary>A view of a <see cref="MemoryEngine"/>, which pins one published state and copies nothing.</summary>
 internal sealed class MemoryView(Moment moment) : IEngineView
 {
     private Moment? _moment = moment;
@@ -16,7 +16,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public bool MayHaveDeltas => Open.Store.HasHadDeltas;
 
-    /// <summary>The keys that its scans have examined without returning them. Exact if one thread scans.</summary>
+    /// <summary>
+    /// The number of keys that scans have examined without returning them. Exact if only one thread scans.
+    /// </summary>
     public long SkippedKeys { get; private set; }
 
     private Moment Open
@@ -76,7 +78,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Open;
-        var (store, left) = (open.Store, steps);
+        var store = open.Store;
+        var left = steps;
         var versions = ArrayPool<ulong>.Shared.Rent(64);
         try
         {
@@ -84,14 +87,15 @@ internal sealed class MemoryView(Moment moment) : IEngineView
             while (cursor.MoveNext() && !range.EndsBefore(store.Rows.Key(cursor.Row)))
             {
                 var count = Collect(open, cursor.Row, fromRevision, left, ref versions);
-                if ((left -= Math.Max(count, 1)) <= 0)
+                left -= Math.Max(count, 1);
+                if (left <= 0)
                 {
                     return false;
                 }
 
-                while (--count >= 0)
+                for (var i = count - 1; i >= 0; i--)
                 {
-                    if (!visitor.Visit(store.Rows.RowAt(versions[count])))
+                    if (!visitor.Visit(store.Rows.RowAt(versions[i])))
                     {
                         return true;
                     }
@@ -112,16 +116,18 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Open;
-        var (store, completeTo) = (open.Store, open.Revision);
+        var store = open.Store;
+        var completeTo = open.Revision;
         var first = store.Changes.Find(new Revision(Math.Max(fromRevision, open.Compacted), 0));
         var position = first;
         for (var end = store.Changes.End; position < end; position++)
         {
             var row = store.Changes[position];
             var main = store.Rows.Head(row).Main;
-            if (main > open.Revision || (range.Contains(store.Rows.Key(row))
-                ? IsVisible(open, row) && !visitor.Visit(store.Rows.RowAt(row))
-                : --skipsMax < 0))
+            var isInRange = range.Contains(store.Rows.Key(row));
+            skipsMax -= isInRange ? 0 : 1;
+            if (main > open.Revision
+                || (isInRange ? IsVisible(open, row) && !visitor.Visit(store.Rows.RowAt(row)) : skipsMax < 0))
             {
                 completeTo = Math.Min(main - 1, completeTo);
                 break;
@@ -134,7 +140,9 @@ internal sealed class MemoryView(Moment moment) : IEngineView
 
     public void Dispose() => Interlocked.Exchange(ref _moment, null)?.Leave();
 
-    /// <summary>Of the compacted revision, only the last change of each key is left.</summary>
+    /// <summary>
+    /// Whether a row survives compaction. At the compacted revision itself, only each key's last change does.
+    /// </summary>
     private static bool IsVisible(Moment open, ulong row)
     {
         var store = open.Store;
@@ -144,8 +152,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     }
 
     /// <summary>
-    /// The visible versions of a key, newest first. What the compacted revision has dropped is left out even where its
-    /// memory is still there: how far the background work has come must not show.
+    /// Collects the visible versions of a key, newest first. Compacted rows are omitted even if they are still in
+    /// memory, because results must not depend on the progress of background compaction.
     /// </summary>
     private static int Collect(Moment open, ulong newest, long fromRevision, long countMax, ref ulong[] versions)
     {

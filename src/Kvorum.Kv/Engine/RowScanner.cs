@@ -6,7 +6,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// <summary>A search of the deleted ranges, or of the queue of changes, costs about this many steps.</summary>
     private const int StepsPerSearch = 16;
 
-    /// <summary>The rows that reads and compactions have examined. Tests read it; exact if one thread reads.</summary>
+    /// <summary>
+    /// The number of rows that reads and compactions have examined, for tests. Exact if only one thread reads.
+    /// </summary>
     public long Steps { get; set; }
 
     /// <summary>The newest version of a key at a main revision, dropped ones excluded; 0 for none.</summary>
@@ -14,12 +16,13 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
         newest == 0 || rows.Head(newest).Main <= revision ? newest : OldVersionAt(newest, revision);
 
     /// <summary>Visits the live rows of a range as of a published revision.</summary>
-    /// <param name="viewRevision">That of the view; null for the writer, for which staged rows count too.</param>
-    /// <returns>How many other keys it had to examine.</returns>
+    /// <param name="viewRevision">The view's revision; null for the writer, which also sees staged rows.</param>
+    /// <returns>The number of keys that were examined but skipped.</returns>
     public long Scan<TVisitor>(in KeyRange range, long revision, long? viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var (visited, skipped) = (0L, 0L);
+        var visited = 0L;
+        var skipped = 0L;
         var cursor = new KeyTree.Cursor(tree, range.Start);
         var hasKey = cursor.MoveNext();
         for (; hasKey && !range.EndsBefore(rows.Key(cursor.Row)); visited++)
@@ -37,7 +40,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     public void ScanBackward<TVisitor>(in KeyRange range, long revision, long viewRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        var (run, steps) = (new DeletedRun(deleted, revision, viewRevision, StepsPerSearch), 0L);
+        var run = new DeletedRun(deleted, revision, viewRevision, StepsPerSearch);
+        var steps = 0L;
         var newest = tree.FindBeforeEnd(range);
         for (; newest != 0 && rows.Key(newest).SequenceCompareTo(range.Start) >= 0; steps++)
         {
@@ -49,7 +53,8 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
             else
             {
                 run.End();
-                if (VersionAt(newest, revision) is var row && IsLive(row) && !visitor.Visit(rows.RowAt(row)))
+                var row = VersionAt(newest, revision);
+                if (IsLive(row) && !visitor.Visit(rows.RowAt(row)))
                 {
                     break;
                 }
@@ -68,10 +73,13 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// </summary>
     private ulong OldVersionAt(ulong newest, long revision)
     {
-        var (row, steps, position) = (newest, 0, 0L);
+        var row = newest;
+        var steps = 0;
+        var position = 0L;
         while (row != 0 && rows.Head(row).Main > revision)
         {
-            position = ++steps == StepsPerSearch ? changes.Find(new Revision(revision + 1, 0)) : position + 1;
+            steps++;
+            position = steps == StepsPerSearch ? changes.Find(new Revision(revision + 1, 0)) : position + 1;
             var isFound = steps >= StepsPerSearch && rows.Key(changes[position]).SequenceEqual(rows.Key(newest));
             row = Volatile.Read(ref rows.Head(isFound ? changes[position] : row).Older);
         }
@@ -80,12 +88,15 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
         return row;
     }
 
-    /// <summary>Moves past the cursor's key, which a scan does not return, and the deleted keys after it.</summary>
+    /// <summary>
+    /// Skips the cursor's key, which is not live at the revision, and any run of deleted keys that it starts.
+    /// </summary>
     /// <param name="steps">Grows by the number of keys that were examined.</param>
     /// <returns>False at the end of the tree.</returns>
     private bool Skip(ref KeyTree.Cursor cursor, scoped in KeyRange scan, long revision, long seen, ref long steps)
     {
-        var (run, hasKey) = (new DeletedRun(deleted, revision, seen, StepsPerSearch), true);
+        var run = new DeletedRun(deleted, revision, seen, StepsPerSearch);
+        var hasKey = true;
         while (hasKey && IsDeletedAt(cursor.Row, revision) && !scan.EndsBefore(rows.Key(cursor.Row)))
         {
             if (run.Extend(rows.Key(cursor.Row), rows.Head(cursor.Row).Main) is { } known)

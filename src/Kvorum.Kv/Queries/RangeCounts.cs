@@ -1,24 +1,29 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The counts of a transaction's ranges while it writes. The ranges' bounds cut the keys into disjoint parts, and each
-/// part is counted once, so all counts together take at most one pass over the store.
+/// Maintains the key counts of a transaction's ranges while it writes. The ranges' bounds split the key space into
+/// disjoint parts, each counted once, so all counts together take at most one pass over the store.
 /// </summary>
 internal sealed class RangeCounts
 {
-    /// <summary>A larger part is counted on a view, whose <see cref="KeyCounter"/> rarely has to visit it.</summary>
+    /// <summary>
+    /// A part with more keys than this is counted on a view, whose <see cref="KeyCounter"/> can usually avoid a scan.
+    /// </summary>
     private const int ScannedKeysMax = 512;
 
-    /// <summary>Sorted. A part ends where the next begins; the last has no end.</summary>
+    /// <summary>
+    /// The sorted start keys of the parts. A part ends where the next begins, and the last is unbounded.
+    /// </summary>
     private readonly byte[][] _starts;
 
-    /// <summary>Meaningless for a part that no range covers.</summary>
+    /// <summary>The number of keys in each part; meaningless for a part that no range covers.</summary>
     private readonly long[] _counts;
 
-    /// <param name="kv">The transaction has not written to it yet.</param>
+    /// <param name="kv">The state before the transaction's first write.</param>
     public RangeCounts(IEnumerable<RangeQuery> ranges, KvState kv)
     {
-        var (covered, bounds) = (new KeyRanges(), new SortedSet<byte[]>(ByteArrayOrder.Instance));
+        var covered = new KeyRanges();
+        var bounds = new SortedSet<byte[]>(ByteArrayOrder.Instance);
         foreach (var (key, end) in ranges)
         {
             covered.Add(key, end);
@@ -26,7 +31,8 @@ internal sealed class RangeCounts
             bounds.Add((end.Span is [0] ? key : end).ToArray());
         }
 
-        (_starts, _counts) = ([.. bounds], new long[bounds.Count]);
+        _starts = [.. bounds];
+        _counts = new long[bounds.Count];
         for (var i = 0; i < _starts.Length; i++)
         {
             var part = i + 1 < _starts.Length
@@ -36,7 +42,7 @@ internal sealed class RangeCounts
         }
     }
 
-    /// <summary>Notes a key that is created (1) or deleted (-1).</summary>
+    /// <summary>Records that a key was created (1) or deleted (-1).</summary>
     public void Change(ReadOnlySpan<byte> key, int growth)
     {
         if (PartOf(key) is >= 0 and var part)
@@ -45,7 +51,7 @@ internal sealed class RangeCounts
         }
     }
 
-    /// <param name="range">One of those that it was created with.</param>
+    /// <param name="range">One of the ranges that were passed to the constructor.</param>
     public long Of(RangeQuery range)
     {
         var end = range.RangeEnd.Span is [0] ? _counts.Length : PartOf(range.RangeEnd.Span);
@@ -68,11 +74,19 @@ internal sealed class RangeCounts
     /// <returns>-1 for a key before the first part.</returns>
     private int PartOf(ReadOnlySpan<byte> key)
     {
-        var (low, high) = (0, _starts.Length);
+        var low = 0;
+        var high = _starts.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = key.SequenceCompareTo(_starts[middle]) >= 0 ? (middle + 1, high) : (low, middle);
+            if (key.SequenceCompareTo(_starts[middle]) >= 0)
+            {
+                low = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         return low - 1;
@@ -82,6 +96,10 @@ internal sealed class RangeCounts
     {
         public long Count;
 
-        public bool Visit(in Row row) => (Count += row.Header.IsTombstone ? 0 : 1) <= ScannedKeysMax;
+        public bool Visit(in Row row)
+        {
+            Count += row.Header.IsTombstone ? 0 : 1;
+            return Count <= ScannedKeysMax;
+        }
     }
 }

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Divides applying into rounds: each ends once all is applied that was committed when it began. Unlike a backlog,
-/// a round ends even on a node that is always busy. Replica thread.
+/// Measures apply stalls in rounds. A round ends once every entry that was committed at its start is applied, so it
+/// ends even on a node that always has a backlog. Used on the replica's thread.
 /// </summary>
 internal sealed class ApplyRounds
 {
@@ -14,7 +14,16 @@ internal sealed class ApplyRounds
     /// <returns>The age of the current round, in ticks; 0 if one has just ended.</returns>
     public long Tick(LogIndex commit, LogIndex applied)
     {
-        (_last, _ticks) = applied >= _last ? (commit, 0) : (_last, _ticks + 1);
+        if (applied >= _last)
+        {
+            _last = commit;
+            _ticks = 0;
+        }
+        else
+        {
+            _ticks++;
+        }
+
         return _ticks;
     }
 }

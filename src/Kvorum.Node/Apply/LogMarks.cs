@@ -10,13 +10,18 @@ public sealed class LogMarks
 {
     internal const int MarksMax = 16_384;
 
-    /// <summary>A merged mark spans at most this fraction of its age, if that frees enough room.</summary>
+    /// <summary>
+    /// A merged mark spans at most its age divided by this number, unless that removes too few marks.
+    /// </summary>
     private const int AgeDivisor = 1_024;
 
     /// <summary>A leader that was silent for longer may have committed entries meanwhile.</summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>An entry is late if it waits for one to two of these after its commit became known.</summary>
+    /// <summary>
+    /// The interval for sampling the commit index. An entry counts as late if it is still unapplied one to two
+    /// intervals after its commit became known.
+    /// </summary>
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
@@ -24,7 +29,7 @@ public sealed class LogMarks
     private ulong _lateThrough;
     private ulong _term;
 
-    // Replica's thread.
+    // These fields are used only on the replica's thread.
     private bool _seeksLeader;
     private ulong _commit;
     private (Term Term, TimeSpan At)? _heard;
@@ -62,7 +67,7 @@ public sealed class LogMarks
     }
 
     /// <summary>The last mark up to a Unix time, or else the first.</summary>
-    /// <returns>Also whether the store had its revision at that time, to within a second.</returns>
+    /// <returns>The mark, and whether its revision was the store's revision at that time, to within a second.</returns>
     public (LogMark Mark, bool IsExact) At(long milliseconds)
     {
         lock (_lock)
@@ -73,14 +78,15 @@ public sealed class LogMarks
                 return _marks.Count == 0 ? default : next == 0 ? (_marks[0], false) : (_marks[^1], true);
             }
 
-            var (before, mark) = (_marks[next - 1], _marks[next]);
+            var before = _marks[next - 1];
+            var mark = _marks[next];
             return (before, mark.IsPrecise || mark.FromMilliseconds > milliseconds || mark.Revision == before.Revision);
         }
     }
 
     /// <summary>Finds the entries that will be applied late: after an election or a silence, or with lag.</summary>
     /// <param name="term">The node's term before the message.</param>
-    /// <param name="now">Of a monotonic clock.</param>
+    /// <param name="now">The current time on a monotonic clock.</param>
     internal void OnReceived(Message message, Term term, bool hasLeader, TimeSpan now)
     {
         _seeksLeader |= !hasLeader;
@@ -97,7 +103,8 @@ public sealed class LogMarks
             _backlogUntil = now + SampleInterval;
         }
 
-        // A heartbeat names only commits that this node has received, so it does not end the search.
+        // A heartbeat's commit index is capped at this node's log, so only an append reveals how far behind the node
+        // is.
         var commit = message is Heartbeat beat ? beat.Commit.Index : ((AppendEntries)message).Commit;
         _commit = Math.Max(_commit, commit.Value);
         if ((_seeksLeader && message is AppendEntries) || now < _backlogUntil)
@@ -111,10 +118,14 @@ public sealed class LogMarks
             _sample = (_commit, now);
         }
 
-        (_seeksLeader, _heard) = (_seeksLeader && message is Heartbeat, (message.Term, now));
+        _seeksLeader = _seeksLeader && message is Heartbeat;
+        _heard = (message.Term, now);
     }
 
-    /// <summary>The entries up to this one were committed earlier than this node will apply them.</summary>
+    /// <summary>
+    /// Records that the entries up to this index are applied late, so that their apply time does not indicate their
+    /// commit time.
+    /// </summary>
     internal void ExpectLate(ulong index)
     {
         lock (_lock)
@@ -129,7 +140,8 @@ public sealed class LogMarks
         {
             var last = _marks.Count == 0 ? default : _marks[^1];
 
-            // An earlier leader may have acknowledged the entries of its term at any time before.
+            // Entries of an earlier term count as late, since their leader may have acknowledged them at any earlier
+            // time.
             var isLate = last.Index < _lateThrough || last.Term < Volatile.Read(ref _term);
             mark = isLate ? mark with { FromMilliseconds = 0 } : mark;
             if (_marks.Count > 0 && last.UntilMilliseconds == mark.UntilMilliseconds
@@ -156,12 +168,21 @@ public sealed class LogMarks
         var kept = 0;
         for (var i = 1; i < _marks.Count; i++)
         {
-            var (first, second) = (_marks[kept], _marks[i]);
+            var first = _marks[kept];
+            var second = _marks[i];
             var span = Math.Abs(second.UntilMilliseconds - first.FromMilliseconds);
             var merges = second.FromMilliseconds == 0
                 ? first.FromMilliseconds == 0 || divisor == 0
                 : span * divisor <= Math.Abs(now - second.UntilMilliseconds);
-            _marks[merges ? kept : ++kept] = merges ? Merge(first, second) : second;
+            if (merges)
+            {
+                _marks[kept] = Merge(first, second);
+            }
+            else
+            {
+                kept++;
+                _marks[kept] = second;
+            }
         }
 
         _marks.RemoveRange(kept + 1, _marks.Count - kept - 1);

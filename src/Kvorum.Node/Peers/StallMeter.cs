@@ -39,8 +39,8 @@ internal sealed class StallMeter(long tick)
     }
 
     /// <summary>
-    /// Gaps count in full when they fill half of the round, and less the rarer they are: a throttled process stalls in
-    /// every scheduling period, a garbage collection only now and then.
+    /// Records the round's stall time. Gaps count in full if they fill half of the round, and less if they are rarer: a
+    /// throttled process stalls in every scheduling period, whereas garbage collections are occasional.
     /// </summary>
     public void EndRound(long now)
     {
@@ -51,6 +51,9 @@ internal sealed class StallMeter(long tick)
         // A stall within a turn looks like work, so a busy round cannot show that the stalls have ended.
         _calmStall = IsBusy ? _calmStall : stall;
         Stalls.Add(Math.Max(stall, _calmStall));
-        (_roundBegunAt, _squares, _longest, _working) = (now, 0, 0, 0);
+        _roundBegunAt = now;
+        _squares = 0;
+        _longest = 0;
+        _working = 0;
     }
 }

@@ -1,10 +1,12 @@
+using System.Runtime.CompilerServices;
 using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
 /// <summary>
-/// Takes a command through the <see cref="LogWindow"/>, then does what <see cref="ProposalGate.Decide"/> says.
-/// Thread-safe. The simulator runs it, so every wait must end on the executor or on a timer.
+/// Admission control for writes: passes a command through the <see cref="LogWindow"/>, then acts on
+/// <see cref="ProposalGate.Decide"/>. Thread-safe. The simulator runs this code, so every wait must resume on the
+/// executor or on a timer.
 /// </summary>
 /// <param name="catchUp">Completes once this node has applied all that was committed before the call.</param>
 internal sealed class Admission(
@@ -22,21 +24,34 @@ internal sealed class Admission(
     public Action<LoadResource, string>? OnWait { get; set; }
 
     public Task<CommandResult> ProposeAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending)) is > 0 and var bytes
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        var bytes = _window.CostOf(command, gate.WorkOf(command), Volatile.Read(ref metrics.ProposalsPending));
+        return bytes > 0
             ? AdmitInWindowAsync(command, bytes, timeline, timeout, cancel)
             : AdmitAsync(command, timeline, timeout, cancel);
+    }
 
     public void OnTurn(long tick) => _window.OnTurn(tick, board.Current);
 
-    public void Stop(string reason) => _window.Stop(_stopReason = reason);
+    public void Stop(string reason)
+    {
+        _stopReason = reason;
+        _window.Stop(reason);
+    }
+
+    /// <summary>
+    /// Returns the key of a user's second queue, in which lease renewals bypass that user's other writes. It cannot
+    /// collide with a user name, which never contains a line break.
+    /// </summary>
+    private static string RenewalQueueOf(string user) => user + '\n';
 
     private async Task<CommandResult> AdmitInWindowAsync(
         Command command, long bytes, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
-        // Renewals do not queue behind their user's other writes. No user's name contains a line break.
         var user = LogWindow.UserOf(command);
-        var place = _window.Enter(command is LeaseRenew ? user + '\n' : user, bytes, deadlineTick(timeout / 4 * 3));
+        var queue = command is LeaseRenew ? RenewalQueueOf(user) : user;
+        var place = _window.Enter(queue, bytes, deadlineTick(timeout / 4 * 3));
         var lastIndex = 0UL;
         try
         {
@@ -62,13 +77,24 @@ internal sealed class Admission(
         }
     }
 
-    /// <summary>A node that lags would refuse by an outdated state, or underestimate a deleted range.</summary>
+    /// <summary>
+    /// Submits the command at once if the local state admits it, and otherwise catches up and decides again. A lagging
+    /// node could refuse because of outdated state, or underestimate a deleted range.
+    /// </summary>
     private Task<CommandResult> AdmitAsync(
-        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel) =>
-        !CommandCost.ReturnsDeletedRange(command) && gate.CostOf(command) is var cost
-        && gate.Decide(command, cost, preview: null).Action is GateAction.Admit
-            ? SubmitAsync(command, cost, timeline, timeout, cancel)
-            : AdmitOnceCurrentAsync(command, timeline, timeout, cancel);
+        Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
+    {
+        if (!CommandCost.ReturnsDeletedRange(command))
+        {
+            var cost = gate.CostOf(command);
+            if (gate.Decide(command, cost, preview: null).Action is GateAction.Admit)
+            {
+                return SubmitAsync(command, cost, timeline, timeout, cancel);
+            }
+        }
+
+        return AdmitOnceCurrentAsync(command, timeline, timeout, cancel);
+    }
 
     private async Task<CommandResult> AdmitOnceCurrentAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -78,7 +104,7 @@ internal sealed class Admission(
         var cost = gate.CostOf(command);
         for (var hasWaited = false; _stopReason is null; hasWaited = true)
         {
-            // Only a preview recognizes a retry.
+            // A command with a session always needs a preview, which is the only way to detect a retry.
             var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
             if (decision.Action is GateAction.Preview)
             {
@@ -109,8 +135,7 @@ internal sealed class Admission(
                 throw Overload(LoadResource.State, "the memory for the state and results");
             }
 
-            await new TaskCompletionSource().Task.WaitAsync(options.TickInterval, time, cancel) // Sleeps for a tick.
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await SleepOneTick(cancel);
             cancel.ThrowIfCancellationRequested();
         }
 
@@ -119,13 +144,22 @@ internal sealed class Admission(
         static OverloadedException Overload(LoadResource resource, string what) => new(what) { Resource = resource };
     }
 
+    /// <summary>Waits for one tick or until cancellation, without throwing.</summary>
+    private ConfiguredTaskAwaitable SleepOneTick(CancellationToken cancel)
+    {
+        var never = new TaskCompletionSource().Task;
+        return never.WaitAsync(options.TickInterval, time, cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     private Task<CommandResult> SubmitAsync(
         Command command, in CommandCost cost, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
     {
         var result = default(Task<CommandResult>);
         try
         {
-            return result = submit(command, timeline, timeout, cancel);
+            result = submit(command, timeline, timeout, cancel);
+            return result;
         }
         finally
         {
@@ -138,7 +172,8 @@ internal sealed class Admission(
     }
 
     /// <param name="outgrowsEntry">
-    /// The log's limits do not bound the command's effect, which may still come after its caller has given up.
+    /// Whether the command can use far more memory than its entry. If its caller gives up, the reservation is then kept
+    /// until the entry may have been applied.
     /// </param>
     private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>

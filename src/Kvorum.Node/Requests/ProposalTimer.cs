@@ -10,7 +10,7 @@ internal sealed class ProposalTimer
 {
     private readonly List<Flight> _flights = [];
 
-    /// <summary>A step is over; none of its effects is carried out yet.</summary>
+    /// <summary>Updates the timelines after a Raft step, before its effects are carried out.</summary>
     /// <param name="proposed">The batch, if the input is a proposal.</param>
     public void Stepped(RaftNode raft, Input input, Effects effects, ProposalBatch? proposed)
     {
@@ -50,7 +50,10 @@ internal sealed class ProposalTimer
         public Flight(
             PendingProposal waiter, ProposalTimeline timeline, ulong requestId, int offset, ProposeOutcome outcome)
         {
-            (_waiter, _timeline, _requestId, _offset) = (waiter, timeline, requestId, offset);
+            _waiter = waiter;
+            _timeline = timeline;
+            _requestId = requestId;
+            _offset = offset;
             timeline.ProposedAt = timeline.Now;
             timeline.ForwardedTo = outcome.Result is ProposeResult.Forwarded ? outcome.Leader?.Value : null;
             if (outcome.Result is ProposeResult.Appended)
@@ -64,7 +67,7 @@ internal sealed class ProposalTimer
         {
             if (_waiter.IsDone || (_entry is null && IsRefused(effects.Forwarded)))
             {
-                return false; // A refused command may be proposed again, as a new flight.
+                return false; // If a refused command is proposed again, it is tracked anew.
             }
 
             if (_entry is not { } entry)
@@ -75,7 +78,8 @@ internal sealed class ProposalTimer
             if (_write is null && effects.Append is [var first, ..] appended
                 && first.Index <= entry.Index && entry.Index <= appended[^1].Index)
             {
-                (_write, _timeline.AppendedAt) = (effects.Write, _timeline.Now);
+                _write = effects.Write;
+                _timeline.AppendedAt = _timeline.Now;
             }
             else if (input is Persisted persisted && persisted.Id >= _write && _timeline.SyncedAt == 0)
             {
@@ -96,12 +100,15 @@ internal sealed class ProposalTimer
             return false;
         }
 
-        /// <summary>Takes the leader's response to this command, if it is among these.</summary>
+        /// <summary>
+        /// Returns whether one of the responses refuses this command. If one accepts it, records its log index.
+        /// </summary>
         private bool IsRefused(IReadOnlyList<ForwardOutcome> responses)
         {
             for (var i = 0; i < responses.Count; i++)
             {
-                var (response, offset) = (responses[i], _offset - responses[i].Offset);
+                var response = responses[i];
+                var offset = _offset - responses[i].Offset;
                 if (response.RequestId == _requestId && offset >= 0 && offset < response.Count)
                 {
                     if (response.Accepted)
@@ -120,14 +127,16 @@ internal sealed class ProposalTimer
         {
             var index = first.Index.Plus((ulong)offset);
             _entry = new EntryId(first.Term, index);
-            (_timeline.Term, _timeline.Index, _timeline.PlacedAt) = (first.Term.Value, index.Value, _timeline.Now);
+            _timeline.Term = first.Term.Value;
+            _timeline.Index = index.Value;
+            _timeline.PlacedAt = _timeline.Now;
         }
 
         private void Acknowledge(ulong follower)
         {
             if (_timeline.Acknowledgements.All(known => known.Node != follower))
             {
-                // A new list, because a caller that has given up may be reading the old one.
+                // Copy the list, because a caller that has given up may be reading the old one.
                 _timeline.Acknowledgements = [.. _timeline.Acknowledgements, (follower, _timeline.Now)];
             }
         }

@@ -11,7 +11,9 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 {
     private readonly int _blockEvents = 2 * (int)Math.Sqrt(eventsMax);
 
-    /// <summary>Null before <see cref="_first"/>, and only there. A block begins at index 0.</summary>
+    /// <summary>
+    /// The events. Exactly the slots before <see cref="_first"/> are null, and blocks are aligned to index 0.
+    /// </summary>
     private readonly List<KeyEvent?> _events = [];
 
     /// <summary>For each complete block, the offsets of its events in key order; null until needed.</summary>
@@ -20,13 +22,13 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private int _first;
     private long _bytes;
 
-    /// <summary>Bytes of all events that had to go so far.</summary>
+    /// <summary>The total size of all evicted events.</summary>
     public long BytesDropped { get; private set; }
 
-    /// <summary>Every event from this revision on is here.</summary>
+    /// <summary>The revision from which the buffer has every event.</summary>
     public long FirstRevision { get; private set; } = 1;
 
-    /// <summary>How often an event was looked at, by which tests bound the work.</summary>
+    /// <summary>The number of event accesses, which tests use to check the cost of a search.</summary>
     internal long Lookups { get; private set; }
 
     private int Count => _events.Count - _first;
@@ -36,11 +38,19 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     public KeyEvent? Offer(
         long revision, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, Func<KeyEvent, bool> accept)
     {
-        var (index, high) = (_first, _events.Count);
+        var index = _first;
+        var high = _events.Count;
         while (index < high)
         {
             var middle = (index + high) / 2;
-            (index, high) = At(middle).Revision < revision ? (middle + 1, high) : (index, middle);
+            if (At(middle).Revision < revision)
+            {
+                index = middle + 1;
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         while (index < _events.Count)
@@ -49,7 +59,8 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             {
                 foreach (var offset in Search(index, key, rangeEnd))
                 {
-                    if (At(index + offset) is var found && !accept(found))
+                    var found = At(index + offset);
+                    if (!accept(found))
                     {
                         return found;
                     }
@@ -57,9 +68,14 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 
                 index += _blockEvents;
             }
-            else if (At(index++) is var next && RangeQuery.Contains(key, rangeEnd, next.Row.Key) && !accept(next))
+            else
             {
-                return next;
+                var next = At(index);
+                index++;
+                if (RangeQuery.Contains(key, rangeEnd, next.Row.Key) && !accept(next))
+                {
+                    return next;
+                }
             }
         }
 
@@ -81,7 +97,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
             _events[_first++] = null;
             _bytes -= oldest.Bytes;
             BytesDropped += oldest.Bytes;
-            FirstRevision = oldest.Revision + 1; // The rest of its revision is of no use any more.
+            FirstRevision = oldest.Revision + 1; // The evicted event's revision is now incomplete.
         }
 
         if (_first > Count && _first >= _blockEvents)
@@ -93,7 +109,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
         }
     }
 
-    /// <summary>Forgets everything; the next event is of <paramref name="revision"/> or later.</summary>
+    /// <summary>Clears the buffer. The next event must have <paramref name="revision"/> or a later one.</summary>
     public void Reset(long revision)
     {
         _events.Clear();
@@ -106,7 +122,7 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private KeyEvent At(int index)
     {
         Lookups++;
-        return _events[index]!; // See _events.
+        return _events[index]!; // Slots from _first on are never null.
     }
 
     private int[] Sort(int block)
@@ -121,12 +137,20 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
     private int[] Search(int block, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd)
     {
         var order = _keyOrders[block / _blockEvents] ??= Sort(block);
-        var (start, end) = (0, order.Length);
+        var start = 0;
+        var end = order.Length;
         while (start < end)
         {
             var middle = (start + end) / 2;
             var isBefore = key.SequenceCompareTo(At(block + order[middle]).Row.Key) > 0;
-            (start, end) = isBefore ? (middle + 1, end) : (start, middle);
+            if (isBefore)
+            {
+                start = middle + 1;
+            }
+            else
+            {
+                end = middle;
+            }
         }
 
         while (end < order.Length && RangeQuery.Contains(key, rangeEnd, At(block + order[end]).Row.Key))

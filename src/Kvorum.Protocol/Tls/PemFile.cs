@@ -17,8 +17,12 @@ public sealed record PemFile
 
     private readonly string _text;
 
-    private PemFile(string setting, string shownPath, string text) =>
-        (Setting, ShownPath, _text) = (setting, shownPath, text);
+    private PemFile(string setting, string shownPath, string text)
+    {
+        Setting = setting;
+        ShownPath = shownPath;
+        _text = text;
+    }
 
     internal string Setting { get; }
 
@@ -56,7 +60,7 @@ public sealed record PemFile
     }
 
     /// <summary>The certificates, in order. As in Go, blocks that are cut off or not base64 are skipped.</summary>
-    /// <exception cref="ArgumentException">There is none, or one cannot be parsed.</exception>
+    /// <exception cref="ArgumentException">The file has no certificate, or one cannot be parsed.</exception>
     public X509Certificate2Collection Certificates()
     {
         const string Expected = "a certificate in PEM form";
@@ -91,7 +95,7 @@ public sealed record PemFile
         }
     }
 
-    /// <summary>What the file holds, for a message that says it lacks something.</summary>
+    /// <summary>Describes the file's actual content, for an error about a missing certificate or key.</summary>
     internal string Describe()
     {
         var blocks = Blocks()

@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>The replica's own generator (SplitMix64): the same seed gives the same run, on every machine.</summary>
+/// <summary>A SplitMix64 pseudorandom generator, which gives the same sequence for a seed on every machine.</summary>
 internal struct SeededChance(ulong seed)
 {
     private ulong _state = seed;
@@ -8,7 +8,7 @@ internal struct SeededChance(ulong seed)
     /// <summary>A number from <paramref name="min"/> to <paramref name="max"/>, both included.</summary>
     public int Between(int min, int max)
     {
-        Invariant.Holds(min <= max, "A range has its ends in order.");
+        Invariant.Holds(min <= max, "The minimum must not exceed the maximum.");
         return min + (int)(Next() % (ulong)(max - min + 1));
     }
 

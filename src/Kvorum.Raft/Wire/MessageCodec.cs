@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace Kvorum.Raft;
 
-/// <summary>Messages to bytes and back; the layout is in docs/formats.md.</summary>
+/// <summary>Encodes and decodes Raft messages. The layout is in docs/formats.md.</summary>
 public static partial class MessageCodec
 {
     /// <summary>The first byte of every message.</summary>
@@ -26,7 +26,7 @@ public static partial class MessageCodec
         writer.UInt64(message.To.Value);
         writer.UInt64(message.Term.Value);
         WriteBody(message, ref writer);
-        Invariant.Holds(writer.Written == size, "A message is as long as it was said to be.");
+        Invariant.Holds(writer.Written == size, "A message must have its computed size.");
         output.Advance(size);
     }
 

@@ -8,15 +8,17 @@ internal static unsafe class NativeHeap
     private static readonly TimeSpan TrimInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Keeps glibc's default of 128 KiB, which it otherwise raises with each large block freed (mallopt(3)). Large
-    /// cached blocks would then fragment the per-thread heaps, and memory would keep growing beyond the cache's size.
+    /// Fixes glibc's mmap threshold at its default of 128 KiB. glibc otherwise raises it as large blocks are freed
+    /// (mallopt(3)), after which large cached blocks fragment the per-thread heaps and memory grows beyond the cache's
+    /// size.
     /// </summary>
-    /// <remarks>It is a setting of the whole process, so the program must ask for it.</remarks>
+    /// <remarks>The setting affects the entire process, so the application must opt in.</remarks>
     public static void PinMmapThreshold()
     {
         const int MmapThreshold = -3;
-        if (AppContext.TryGetSwitch("Kvorum.RocksDb.PinMmapThreshold", out var isAsked) && isAsked
-            && Find("mallopt") is var set and not 0)
+        var isEnabled = AppContext.TryGetSwitch("Kvorum.RocksDb.PinMmapThreshold", out var isAsked) && isAsked;
+        var set = isEnabled ? Find("mallopt") : nint.Zero;
+        if (set != 0)
         {
             _ = ((delegate* unmanaged<int, int, int>)set)(MmapThreshold, 128 << 10);
         }
@@ -26,10 +28,14 @@ internal static unsafe class NativeHeap
     /// Returns free pages to the system regularly (malloc_trim(3)). A node's work moves between threads, and glibc
     /// has up to eight heaps per core for them. Each would grow to the size of the block cache, and stay there.
     /// </summary>
-    public static IDisposable? StartTrimming() => Find("malloc_trim") is var trim and not 0
-        ? TimeProvider.System.CreateTimer(
-            _ => ((delegate* unmanaged<nuint, int>)trim)(0), null, TrimInterval, TrimInterval)
-        : null;
+    public static IDisposable? StartTrimming()
+    {
+        var trim = Find("malloc_trim");
+        return trim != 0
+            ? TimeProvider.System.CreateTimer(
+                _ => ((delegate* unmanaged<nuint, int>)trim)(0), null, TrimInterval, TrimInterval)
+            : null;
+    }
 
     private static nint Find(string function) =>
         OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out var libc)

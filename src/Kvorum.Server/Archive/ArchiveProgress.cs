@@ -4,20 +4,27 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>What the log shipper, the full backups and the watch share, and report. Thread-safe.</summary>
+/// <summary>
+/// The state that the archive's three background jobs share, and from which its status is reported. Thread-safe.
+/// </summary>
 internal sealed class ArchiveProgress(string location, TimeProvider time, ILogger logger)
 {
     private const int GapsKeptMax = 10;
 
-    /// <summary>How long a refused deletion is taken to hold for other files too.</summary>
+    // Indexes into _problems.
+    private const int Shipping = 0;
+    private const int FullBackup = 1;
+    private const int Pruning = 2;
+
+    /// <summary>After a deletion is denied, how long other deletions are assumed to be denied too.</summary>
     private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
 
-    /// <summary>A look of a follower that takes longer is hung.</summary>
+    /// <summary>A follower's check of the archive is reported as hung after this time.</summary>
     private static readonly TimeSpan LookTimeMax = TimeSpan.FromSeconds(40);
 
     private readonly Lock _lock = new();
 
-    /// <summary>Of the log, the full backups, and pruning.</summary>
+    /// <summary>The current error of each activity: log shipping, full backups and pruning.</summary>
     private readonly string?[] _problems = new string?[3];
     private bool _isWriting;
     private Timeline? _timeline;
@@ -34,7 +41,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private string? _lostTimeline;
     private long? _deleteRefusedAt;
 
-    // What this node found as a follower.
+    // The results of this node's checks as a follower.
     private bool _isUnshared;
     private string? _accessProblem;
     private long? _lookingSince;
@@ -74,7 +81,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
                 ? status with
                 {
                     LagSeconds = (long)time.GetElapsedTime(_currentAt).TotalSeconds,
-                    Problem = _problems[0] ?? _problems[1] ?? _problems[2],
+                    Problem = _problems[Shipping] ?? _problems[FullBackup] ?? _problems[Pruning],
                     IsPostponed = _isPostponed,
                     OtherWriter = _otherWriter,
                     LostTimeline = _lostTimeline,
@@ -93,20 +100,26 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         {
             if (isLeader != _isWriting)
             {
-                (_isWriting, _currentAt) = (isLeader, time.GetTimestamp());
-                (_isPostponed, _otherWriter, _lostTimeline) = (false, null, null);
+                _isWriting = isLeader;
+                _currentAt = time.GetTimestamp();
+                _isPostponed = false;
+                _otherWriter = null;
+                _lostTimeline = null;
                 Array.Clear(_problems);
                 Reset(null);
             }
         }
     }
 
-    /// <summary>The timeline is not known to be restorable until <see cref="OnRestorable"/>.</summary>
+    /// <summary>
+    /// Sets the current timeline, which counts as not restorable until <see cref="OnRestorable"/> confirms it.
+    /// </summary>
     public void Reset(Timeline? timeline)
     {
         lock (_lock)
         {
-            (_timeline, _isRestorable) = (timeline, false);
+            _timeline = timeline;
+            _isRestorable = false;
             _epoch++;
         }
     }
@@ -124,7 +137,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            (_revision, _newest) = (tip.Revision, _isRestorable ? tip : _newest);
+            _revision = tip.Revision;
+            _newest = _isRestorable ? tip : _newest;
             var at = time.GetTimestamp() - (long)(behind.TotalSeconds * time.TimestampFrequency);
             _currentAt = _isRestorable || _isPostponed ? Math.Max(_currentAt, at) : _currentAt;
         }
@@ -136,7 +150,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         bool isNew;
         lock (_lock)
         {
-            (isNew, _isPostponed) = (isPostponed && !_isPostponed, isPostponed);
+            isNew = isPostponed && !_isPostponed;
+            _isPostponed = isPostponed;
         }
 
         if (isNew)
@@ -152,13 +167,15 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         lock (_lock)
         {
             var wasBlind = _isUnshared || _accessProblem is not null;
-            (_lostTimeline, _isUnshared, _accessProblem) = (lost, false, null);
+            _lostTimeline = lost;
+            _isUnshared = false;
+            _accessProblem = null;
             _newest = lost is null ? _newest : null;
             return wasBlind;
         }
     }
 
-    /// <param name="timeline">Null if no other cluster writes.</param>
+    /// <param name="timeline">The timeline that another cluster is writing; null if there is none.</param>
     public void OnOtherWriter(string? timeline)
     {
         lock (_lock)
@@ -179,7 +196,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            (_isUnshared, _accessProblem) = (!isShared, accessProblem);
+            _isUnshared = !isShared;
+            _accessProblem = accessProblem;
         }
     }
 
@@ -188,7 +206,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         bool isFirst;
         lock (_lock)
         {
-            (isFirst, _deleteRefusedAt) = (_deleteRefusedAt is null, time.GetTimestamp());
+            isFirst = _deleteRefusedAt is null;
+            _deleteRefusedAt = time.GetTimestamp();
         }
 
         if (isFirst)
@@ -213,10 +232,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     }
 
     /// <param name="failure">Null after a success.</param>
-    public void OnAttempt(bool isFullBackup, Exception? failure) => Record(isFullBackup ? 1 : 0, failure);
+    public void OnAttempt(bool isFullBackup, Exception? failure) =>
+        Record(isFullBackup ? FullBackup : Shipping, failure);
 
     /// <param name="failure">Null after a success.</param>
-    public void OnPruned(Exception? failure) => Record(2, failure);
+    public void OnPruned(Exception? failure) => Record(Pruning, failure);
 
     private static ArchiveMoment MomentOf(ArchiveFile file) =>
         new(file.Folder.Split('/')[0], file.Revision, DateTimeOffset.FromUnixTimeMilliseconds(file.Time));

@@ -8,7 +8,7 @@ using static Kvorum.Server.Archive.ArchiveFormat;
 namespace Kvorum.Server.Archive;
 
 /// <summary>Reads one file of an archive. No byte is returned before its block has been verified.</summary>
-/// <remarks>Every method throws <see cref="ArchiveException"/> for a file that is not as it was written.</remarks>
+/// <remarks>Every method throws <see cref="ArchiveException"/> if the file is corrupt or was altered.</remarks>
 internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key) : IDisposable
 {
     private readonly BlockCodec _codec = new();
@@ -40,7 +40,8 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         Require(
             BinaryPrimitives.ReadUInt64LittleEndian(header[NameOffset..]) == HashOf(name),
             "is foreign: it was written under another name or for another timeline");
-        if (BinaryPrimitives.ReadUInt64LittleEndian(header[KeyIdOffset..]) is var id && id != (key?.Id ?? 0))
+        var id = BinaryPrimitives.ReadUInt64LittleEndian(header[KeyIdOffset..]);
+        if (id != (key?.Id ?? 0))
         {
             var cause = key is null ? "is encrypted: pass its key with --archive-key-file"
                 : id == 0 ? "is not encrypted, but a key was given: omit --archive-key-file if you trust the file"
@@ -79,7 +80,7 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         return DecodeMark(bytes);
     }
 
-    /// <summary>In memory of its own, because the state machine may keep parts of an entry.</summary>
+    /// <summary>Reads an entry into a new array, because the state machine may keep references into it.</summary>
     public byte[] ReadEntry()
     {
         Span<byte> bytes = stackalloc byte[sizeof(int)];
@@ -134,7 +135,8 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         Require(_checksum == BinaryPrimitives.ReadUInt32LittleEndian(frame[end..]), damaged);
         Require(TryDecrypt(frame[..end]), $"{damaged}: it fails authentication");
         Require(_codec.TryDecode(frame.Slice(BlockHeaderBytes, stored), _block.AsSpan(0, length)), damaged);
-        (_unread, _hasEnded) = (_block.AsMemory(0, length), length == 0);
+        _unread = _block.AsMemory(0, length);
+        _hasEnded = length == 0;
         Require(!_hasEnded || source.Read(frame[..1]) == 0, "is damaged: it has bytes after its end");
         return !_hasEnded;
     }

@@ -19,7 +19,10 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public bool Exists(string name, CancellationToken cancel) => File.Exists(At(name));
 
-    /// <summary>An empty file needs no permission: release 0.3 leaves such a request, perhaps as root.</summary>
+    /// <summary>
+    /// Opens a file for reading. An empty file is not actually opened, because release 0.3 leaves an empty backup
+    /// request that only root may be able to read.
+    /// </summary>
     public Stream Open(string name, CancellationToken cancel) => Attempt<Stream>(() =>
         !Exists(name, cancel) ? throw new FileNotFoundException($"{name} is missing.")
         : new FileInfo(At(name)).Length == 0 ? new MemoryStream()
@@ -27,7 +30,8 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
 
     public void Put(string name, Stream content, CancellationToken cancel) => Attempt(() =>
     {
-        var (path, folder) = (At(name), Path.GetDirectoryName(At(name)) ?? root);
+        var path = At(name);
+        var folder = Path.GetDirectoryName(At(name)) ?? root;
         if (!Directory.Exists(folder))
         {
             RefuseFile();
@@ -39,7 +43,7 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         {
             Copy(content, unfinished, cancel);
 
-            // The node may run as another user than the command that makes a request.
+            // Backup requests are world-readable, because the node may run as a different user than the requester.
             var forAll = name == BackupRequest.FileName ? UnixFileMode.GroupRead | UnixFileMode.OtherRead : 0;
             Grant(unfinished, forAll | (IsShared(folder) ? UnixFileMode.GroupRead | UnixFileMode.GroupWrite : 0));
             _disk.Rename(unfinished, path);
@@ -108,18 +112,33 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
     }
 
     /// <summary>Whether the directory's owner has opened it to a group on purpose, and not by a umask.</summary>
-    private static bool IsShared(string directory) =>
-        !OperatingSystem.IsWindows() && File.GetUnixFileMode(directory) is var mode
-        && mode.HasFlag(UnixFileMode.GroupWrite)
-        && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
+    private static bool IsShared(string directory)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            return false;
+        }
 
-    /// <summary>Adds what the umask has removed. Some mounts have no modes, and followers report a real lack.</summary>
+        var mode = File.GetUnixFileMode(directory);
+        return mode.HasFlag(UnixFileMode.GroupWrite)
+            && (mode.HasFlag(UnixFileMode.SetGroup) || !mode.HasFlag(UnixFileMode.OtherExecute));
+    }
+
+    /// <summary>
+    /// Adds permissions that the umask removed. Errors are ignored: some mounts have no file modes, and followers
+    /// report any access that is really missing.
+    /// </summary>
     private static void Grant(string path, UnixFileMode rights)
     {
         try
         {
-            if (!OperatingSystem.IsWindows() && rights != 0 && File.GetUnixFileMode(path) is var mode
-                && !mode.HasFlag(rights))
+            if (OperatingSystem.IsWindows() || rights == 0)
+            {
+                return;
+            }
+
+            var mode = File.GetUnixFileMode(path);
+            if (!mode.HasFlag(rights))
             {
                 File.SetUnixFileMode(path, mode | rights);
             }

@@ -14,12 +14,15 @@ internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
 
     private long Expected => _trusted + (long)time.GetElapsedTime(_trustedAt).TotalMilliseconds;
 
-    /// <summary>A node may have started with a wrong clock, so a leader counts on from the newest file.</summary>
+    /// <summary>
+    /// Moves the clock back to the time of the newest archive file, in case this node started with a wrong clock.
+    /// </summary>
     public void ContinueFrom(long fileTime)
     {
         lock (_lock)
         {
-            (_trusted, _trustedAt) = (Math.Min(Expected, fileTime), time.GetTimestamp());
+            _trusted = Math.Min(Expected, fileTime);
+            _trustedAt = time.GetTimestamp();
         }
     }
 
@@ -31,7 +34,8 @@ internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
             var wall = time.GetUtcNow().ToUnixTimeMilliseconds();
             if (Math.Abs(wall - Expected) < JumpMillisecondsMin || time.GetElapsedTime(_trustedAt) >= retention)
             {
-                (_trusted, _trustedAt) = (wall, time.GetTimestamp());
+                _trusted = wall;
+                _trustedAt = time.GetTimestamp();
             }
 
             return Math.Min(wall, Expected);

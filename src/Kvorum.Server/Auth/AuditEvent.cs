@@ -15,7 +15,7 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
     /// <summary>The longest form of one byte in JSON is \u0001.</summary>
     private const int EscapedBytesMax = 6;
 
-    /// <summary>Field names, numbers, the time, the address and the result.</summary>
+    /// <summary>An upper bound for a line's fixed parts: field names, numbers, time, address and result.</summary>
     private const int FixedBytesMax = 384;
 
     private const int OperationBytesMax = 96;
@@ -59,13 +59,27 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
     {
         switch (command)
         {
-            case Put put: WriteRange(json, put.Key, default); break;
-            case Append append: WriteRange(json, append.Key, default); break;
-            case DeleteRange delete: WriteRange(json, delete.Key, delete.RangeEnd); break;
-            case LeaseGrant grant: WriteText(json, "lease", $"{grant.Id:x}"); break;
-            case LeaseRevoke revoke: WriteText(json, "lease", $"{revoke.Id:x}"); break;
-            case Compact compact: json.WriteNumber("revision", compact.Revision); break;
-            case SetQuota set: WriteQuota(json, set.Quota); break;
+            case Put put:
+                WriteRange(json, put.Key, default);
+                break;
+            case Append append:
+                WriteRange(json, append.Key, default);
+                break;
+            case DeleteRange delete:
+                WriteRange(json, delete.Key, delete.RangeEnd);
+                break;
+            case LeaseGrant grant:
+                WriteText(json, "lease", $"{grant.Id:x}");
+                break;
+            case LeaseRevoke revoke:
+                WriteText(json, "lease", $"{revoke.Id:x}");
+                break;
+            case Compact compact:
+                json.WriteNumber("revision", compact.Revision);
+                break;
+            case SetQuota set:
+                WriteQuota(json, set.Quota);
+                break;
             case AuthChange change:
                 WriteText(json, "target", change.User);
                 WriteText(json, "role", change.Role);
@@ -74,7 +88,8 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
                 WriteText(json, "access", JsonNamingPolicy.KebabCaseLower.ConvertName($"{access}"));
                 break;
             case Txn txn:
-                // A refused client must not choose the size of the line.
+                // Log only a few operations of a denied request, so that an unauthorized client cannot produce long
+                // lines.
                 json.WriteStartArray("operations");
                 foreach (var operation in Flatten(txn).Take(IsRefusal ? 4 : int.MaxValue))
                 {

@@ -6,7 +6,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Takes a backup whenever the last good one is an interval old. No failure reaches the node.</summary>
+/// <summary>
+/// Takes a backup whenever the last good one is older than the interval. Its failures never affect the node.
+/// </summary>
 internal sealed class BackupSchedule(
     ServerContext context, BackupSettings settings, IDisk disk, TimeProvider time, ILogger logger)
 {
@@ -25,7 +27,7 @@ internal sealed class BackupSchedule(
     private long _failures;
     private TimeSpan _backoff = RetryMin;
 
-    /// <summary>Null also for a backup dated in the future, whose age is unknown.</summary>
+    /// <summary>The age of the last backup; null if there is none or it is dated in the future.</summary>
     private TimeSpan? Age => _last is { } last && time.GetUtcNow() - last.Time is { Ticks: >= 0 } age ? age : null;
 
     private TimeSpan UntilDue => settings.Interval - Age is { Ticks: > 0 } left ? left : TimeSpan.Zero;
@@ -70,7 +72,9 @@ internal sealed class BackupSchedule(
             if (UntilDue == TimeSpan.Zero)
             {
                 await BackUpAsync(stop).ConfigureAwait(false);
-                (_problem, _backoff, _isPostponed) = (null, RetryMin, false);
+                _problem = null;
+                _backoff = RetryMin;
+                _isPostponed = false;
             }
 
             return UntilDue;
@@ -82,7 +86,8 @@ internal sealed class BackupSchedule(
                 logger.BackupPostponed();
             }
 
-            (_problem, _isPostponed) = (null, true);
+            _problem = null;
+            _isPostponed = true;
             return Min(RetryMin, settings.Interval);
         }
         catch (Exception e) when (!stop.IsCancellationRequested)
@@ -95,8 +100,10 @@ internal sealed class BackupSchedule(
                 logger.BackupFailed(problem);
             }
 
-            // Waiting for a quorum is cheap; other attempts may copy the whole store.
-            (_problem, _backoff) = (problem, e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax));
+            // Retry quickly while waiting for a quorum, which is cheap. Otherwise back off, because an attempt may copy
+            // the whole store.
+            _problem = problem;
+            _backoff = e is KvorumException ? RetryMin : Min(2 * _backoff, WaitMax);
             return Min(_backoff, settings.Interval);
         }
     }
@@ -114,7 +121,8 @@ internal sealed class BackupSchedule(
         _worker.ThrowIfStalled();
 
         // This read fails without a quorum or under the CORRUPT alarm: such state must not displace a good backup.
-        var (node, started) = (context.Gate.ForServer(), time.GetUtcNow());
+        var node = context.Gate.ForServer();
+        var started = time.GetUtcNow();
         await node.ReadAsync(AnyKey, Consistency.Linearizable, context.Gate.Timeout, stop).ConfigureAwait(false);
 
         var memoryBytes = SnapshotService.MemoryBytesOf(context);

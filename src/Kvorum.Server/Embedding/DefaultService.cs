@@ -19,8 +19,11 @@ internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<
     private readonly ServiceDescriptor _service;
     private IDisposable? _subscription;
 
-    private DefaultService(IServiceCollection services, ServiceDescriptor service) =>
-        (_services, _service) = (new(services), service);
+    private DefaultService(IServiceCollection services, ServiceDescriptor service)
+    {
+        _services = new(services);
+        _service = service;
+    }
 
     public static void Add(IHostApplicationBuilder builder, ServiceDescriptor service)
     {
@@ -32,7 +35,7 @@ internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<
     {
         if (value.Name == "Microsoft.Extensions.Hosting")
         {
-            _ = value.Subscribe(this); // It ends with the listener, when that host is built.
+            _ = value.Subscribe(this); // The subscription ends with the listener, once that host is built.
         }
     }
 

@@ -3,7 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>A watcher for one reader that waits.</summary>
+/// <summary>Wraps a watcher so that a single reader can await its events.</summary>
 internal sealed class KeyChanges : IDisposable
 {
     private readonly SemaphoreSlim _ready = new(0);
@@ -15,12 +15,13 @@ internal sealed class KeyChanges : IDisposable
 
     public KeyChanges(ClientRequest call, WatchOptions options)
     {
-        (_call, _need) = (call, Need.Read(options.Key, options.RangeEnd));
+        _call = call;
+        _need = Need.Read(options.Key, options.RangeEnd);
         _watcher = call.Watch(options, _ => _ready.Release());
         _authChanges = call.Caller.OnAuthChanged(() => _ready.Release());
     }
 
-    /// <summary>The next events, at least one; none when what was asked for is compacted.</summary>
+    /// <summary>Waits for the next events. The list is empty only if the requested revision was compacted.</summary>
     public async Task<IReadOnlyList<KeyEvent>> NextAsync(CancellationToken cancel)
     {
         _events.Clear();

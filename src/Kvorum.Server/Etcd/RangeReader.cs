@@ -20,7 +20,10 @@ internal sealed class RangeReader : IDisposable
     /// <param name="view">Disposed with the reader.</param>
     public RangeReader(RangeQuery query, IEngineView view, Func<IEngineView> openView, TimeProvider time)
     {
-        (_openView, _held, _time, Revision) = (openView, view, time, view.Revision);
+        _openView = openView;
+        _held = view;
+        _time = time;
+        Revision = view.Revision;
         _atRevision = query.AtRevision > 0 ? query.AtRevision : Revision;
         Start = new RangeCursor(query, _atRevision);
     }
@@ -50,7 +53,10 @@ internal sealed class RangeReader : IDisposable
         }
     }
 
-    /// <summary>Called before waiting for the client. A small response never does, and so needs no timer.</summary>
+    /// <summary>
+    /// Starts the timer that releases the first view. Called before waiting for the client, so a small response, which
+    /// never waits, needs no timer.
+    /// </summary>
     public void LimitHold() =>
         _timer ??= _time.CreateTimer(_ => Release(), null, HoldMax, Timeout.InfiniteTimeSpan);
 

@@ -62,7 +62,9 @@ internal sealed class RestRouter
 
         public string Allow { get; }
 
-        /// <summary>For a method without a row, a route that refuses it.</summary>
+        /// <summary>
+        /// Returns the route for an HTTP method, or one that rejects the method if it is unsupported.
+        /// </summary>
         public RestRoute RouteOf(string method)
         {
             var verb = HttpMethods.IsGet(method) ? Verbs.Get
@@ -93,7 +95,8 @@ internal sealed class RestRouter
                 return true;
             }
 
-            var (templateEnd, pathEnd) = (template.IndexOf('/'), path.IndexOf('/'));
+            var templateEnd = template.IndexOf('/');
+            var pathEnd = path.IndexOf('/');
             var expected = templateEnd < 0 ? template : template[..templateEnd];
             var found = pathEnd < 0 ? path : path[..pathEnd];
             return (expected is ['{', ..] ? !found.IsEmpty : found.SequenceEqual(expected))

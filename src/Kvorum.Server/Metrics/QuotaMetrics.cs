@@ -8,10 +8,12 @@ namespace Kvorum.Server;
 /// <summary>The limits and use of quotas. Only root creates quotas, so no client can add a time series.</summary>
 internal static class QuotaMetrics
 {
-    /// <summary>Anybody may ask for the page, so its size is bounded. The fullest quotas come first.</summary>
+    /// <summary>
+    /// The size limit of these metrics, which need no authentication. The fullest quotas are written first.
+    /// </summary>
     public const int CharactersMax = 1 << 20;
 
-    /// <summary>A sample without the value of its first label.</summary>
+    /// <summary>The approximate length of a sample line, excluding the prefix or user name.</summary>
     private const int SampleCharacters = 64;
 
     public static void Write(PrometheusWriter page, RequestGate gate)
@@ -24,7 +26,7 @@ internal static class QuotaMetrics
             .OrderByDescending(series => (series.Used ?? 0) / Math.Max(1, series.Max)).ToList();
         var room = CharactersMax;
         var shown = all.Select(series => (Series: series, Label: LabelOf(series.Quota)))
-            .TakeWhile(one => (room -= 2 * (SampleCharacters + one.Label.Length)) >= 0)
+            .TakeWhile(one => TryReserve(one.Label.Length))
             .ToLookup(one => one.Series.Quota is PrefixQuota ? "prefix" : "user");
 
         Family("prefix", "kvorum_quota_prefix_limit", "The limit of a prefix, in bytes or keys.", one => one.Max);
@@ -34,6 +36,12 @@ internal static class QuotaMetrics
         page.Gauge(
             "kvorum_quota_limits_omitted", "Limits left out, the least used, to keep this page small.",
             all.Count - shown.Sum(kind => kind.Count()));
+
+        bool TryReserve(int labelLength)
+        {
+            room -= 2 * (SampleCharacters + labelLength); // One sample for the limit, and one for the use.
+            return room >= 0;
+        }
 
         void Family(string kind, string name, string help, Func<Series, double?> valueOf)
         {
@@ -52,7 +60,10 @@ internal static class QuotaMetrics
         .Where(limit => limit.Max is not null)
         .Select(limit => new Series(quota, limit.Name, limit.Max ?? 0, used(limit.Name)));
 
-    /// <summary>A label must be UTF-8 and unique, so %, control characters and other bytes become %XX.</summary>
+    /// <summary>
+    /// Returns a quota's label value. It must be unique UTF-8, so a prefix's %, control characters and invalid bytes
+    /// become %XX.
+    /// </summary>
     private static string LabelOf(Quota quota)
     {
         if (quota is not PrefixQuota { Prefix.Span: var rest })

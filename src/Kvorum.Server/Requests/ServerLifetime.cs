@@ -9,7 +9,9 @@ internal sealed class ServerLifetime : IDisposable
 
     public ServerLifetime(TimeProvider time)
     {
-        (_time, StartedAt, Draining) = (time, time.GetUtcNow(), _draining.Token);
+        _time = time;
+        StartedAt = time.GetUtcNow();
+        Draining = _draining.Token;
         _nodeStreams = CancellationTokenSource.CreateLinkedTokenSource(Draining);
         NodeStreamsEnd = _nodeStreams.Token;
     }
@@ -24,7 +26,9 @@ internal sealed class ServerLifetime : IDisposable
     /// <summary>Fires once the server stops. It stays valid after disposal.</summary>
     public CancellationToken Draining { get; }
 
-    /// <summary>Also fires when a lab stops the node: for streams that follow what the node applies.</summary>
+    /// <summary>
+    /// Fires when the server stops or the lab stops the node. Used by streams that follow the node's changes.
+    /// </summary>
     public CancellationToken NodeStreamsEnd { get; private set; }
 
     public void BeginDraining() => _draining.Cancel();

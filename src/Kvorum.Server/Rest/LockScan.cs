@@ -11,21 +11,25 @@ namespace Kvorum.Server.Rest;
 internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<LockReport>(prefix, from, itemsMax, marks, time)
 {
-    /// <summary>The most contenders of one lock that are described.</summary>
+    /// <summary>The maximum number of contenders listed per lock.</summary>
     public const int ContendersMax = 100;
 
-    /// <summary>The most contenders before a holder whose deletions are looked up.</summary>
+    /// <summary>
+    /// The maximum number of earlier contenders that are examined to find when a holder acquired its lock.
+    /// </summary>
     private const int PredecessorsMax = 1_000;
 
     private const int ClaimBytesMax = 4_096;
     private const int IdLengthMax = 32;
 
-    /// <summary>Roughly, of a contender's numbers and times in JSON.</summary>
+    /// <summary>The approximate JSON size of a contender's numbers and times.</summary>
     private const int ContenderBytes = 256;
 
     private static readonly string[] Kinds = ["lock", "semaphore", "reader-writer-lock", "election"];
 
-    /// <summary>A read of the past also walks deleted keys, which no count of rows bounds.</summary>
+    /// <summary>
+    /// The time limit for reading history. The row limit is not enough, because such reads also pass over deleted keys.
+    /// </summary>
     private static readonly TimeSpan HistoryTimeMax = TimeSpan.FromSeconds(1);
 
     private TimeSpan _historyTime;
@@ -52,7 +56,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             ?? (shown.Exists(one => one.Value is not null) ? "election" : "lock");
         var contenders = shown.Select((one, position) =>
         {
-            var (place, asked) = (places[position], TimeOf(places[position].Token));
+            var place = places[position];
+            var asked = TimeOf(places[position].Token);
             var limit = Math.Max(1, (one.Claim ?? claims.FirstOrDefault())?.Holders ?? 1);
             var holds = !isPartial && places.Take(position).Count(place.WaitsFor) < limit;
             var state = isPartial ? "unknown" : holds ? "holds" : "waits";
@@ -64,7 +69,9 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
     private static string HexOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
 
-    /// <summary>Tickets are under KIND/NAME/.</summary>
+    /// <summary>
+    /// Extracts the kind of lock from a folder that ends in KIND/NAME/, as those of Kvorum.DistributedLock do.
+    /// </summary>
     private static string? KindIn(byte[] folder) =>
         Encoding.Latin1.GetString(folder).Split('/') is [.., var kind, _, _] && Kinds.Contains(kind) ? kind : null;
 
@@ -72,10 +79,13 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     {
         try
         {
-            return row.ValueLength <= ClaimBytesMax && row.Value.StartsWith("""{"kvorum":"""u8)
-                && ServerJson.Read<ClientClaim>(row.Value) is var claim && Kinds.Contains(claim.Kvorum)
-                    ? claim
-                    : null;
+            if (row.ValueLength > ClaimBytesMax || !row.Value.StartsWith("""{"kvorum":"""u8))
+            {
+                return null;
+            }
+
+            var claim = ServerJson.Read<ClientClaim>(row.Value);
+            return Kinds.Contains(claim.Kvorum) ? claim : null;
         }
         catch (JsonException)
         {
@@ -87,11 +97,12 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
     private static partial Regex TicketId();
 
-    /// <returns>The oldest of the matching places, in order, and the number of all that match.</returns>
+    /// <returns>The oldest matching contenders, oldest first, and the total number of matches.</returns>
     private (List<Place> Oldest, int Count) PlacesAt(
         IEngineView view, byte[] folder, long revision, int keptMax, Func<Place, bool> matches)
     {
-        var (newestFirst, count) = (new PriorityQueue<Place, (long, int)>(), 0);
+        var newestFirst = new PriorityQueue<Place, (long, int)>();
+        var count = 0;
         Visit(view, folder, revision, (in row) =>
         {
             if (NameLengthOf(row) != folder.Length - 1)
@@ -103,7 +114,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             var place = new Place(id, row.Header.Lease, row.Header.CreateRevision);
             if (matches(place))
             {
-                newestFirst.Enqueue(place, (-place.Token, -++count));
+                count++;
+                newestFirst.Enqueue(place, (-place.Token, -count));
                 if (count > keptMax)
                 {
                     newestFirst.Dequeue();
@@ -116,7 +128,10 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         return ([.. kept.Select(one => one.Element)], count);
     }
 
-    /// <summary>A candidate's claim is beside the folder, in a key that the caller may be unable to read.</summary>
+    /// <summary>
+    /// Reads a contender's claim and value. An election candidate's claim is in a key outside the folder, which the
+    /// caller may not be permitted to read.
+    /// </summary>
     private (ClientClaim? Claim, EncodedBytes? Value) Read(
         IEngineView view, TenantSight sight, byte[] folder, Place place)
     {
@@ -132,7 +147,10 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         return (claim, hasValue ? EncodedBytes.Of(own.Value, ValueBytesMax) : null);
     }
 
-    /// <summary>A holder that had to wait got its turn when enough of those before it were deleted.</summary>
+    /// <summary>
+    /// Finds when a holder acquired the lock. If it had to wait, that is when enough earlier contenders had been
+    /// deleted.
+    /// </summary>
     private RevisionTime HeldSince(IEngineView view, byte[] folder, Place holder, int limit)
     {
         if (_historyTime >= HistoryTimeMax)
@@ -140,7 +158,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             return TimeOf(view.Revision, isExact: false);
         }
 
-        var (began, start) = (Time.GetTimestamp(), Math.Max(holder.Token, view.CompactedRevision));
+        var began = Time.GetTimestamp();
+        var start = Math.Max(holder.Token, view.CompactedRevision);
         var (before, count) = PlacesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
         long[] deletions =
         [

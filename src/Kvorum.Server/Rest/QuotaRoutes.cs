@@ -10,7 +10,10 @@ namespace Kvorum.Server.Rest;
 /// <summary>Lists, sets and removes quotas: <c>/v1/quotas</c>.</summary>
 internal sealed class QuotaRoutes(RequestGate gate)
 {
-    /// <summary>Keeps a page of the longest prefixes, fully escaped, within what the client accepts.</summary>
+    /// <summary>
+    /// The maximum quotas per page. Even with the longest, fully escaped prefixes, a page then fits the client's size
+    /// limit.
+    /// </summary>
     public const int PageQuotasMax = 1_000;
 
     public RestRoute[] Routes() =>
@@ -32,10 +35,12 @@ internal sealed class QuotaRoutes(RequestGate gate)
     private async Task ListAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.Cursor | QueryFields.Consistency);
-        var (request, from) = (ClientRequest.Of(http), TenantJson.PositionOf(options.Cursor));
+        var request = ClientRequest.Of(http);
+        var from = TenantJson.PositionOf(options.Cursor);
         await request.Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await request.CatchUpAsync(options.Consistency).ConfigureAwait(false);
-        var (quotas, sight) = (gate.Quotas, new TenantSight(request.Caller));
+        var quotas = gate.Quotas;
+        var sight = new TenantSight(request.Caller);
         var page = quotas.Prefixes.Where(use => sight.HasPrefix(use.Quota.Prefix))
             .Select(use => (Position: (byte[])[0, .. use.Quota.Prefix.Span], Item: (object)use))
             .Concat(quotas.Users.Where(quota => quota.User.Length == 0 || sight.HasUser(quota.User))
@@ -103,14 +108,15 @@ internal sealed class QuotaRoutes(RequestGate gate)
             : null;
     }
 
-    /// <summary>What is valid, but probably not what the operator meant.</summary>
+    /// <summary>Returns warnings for a quota that is valid but probably not what the operator meant.</summary>
     private IEnumerable<string> WarningsOf(Quota quota)
     {
         var limits = QuotaLimits.Of(quota).Where(limit => limit.Max is not null).ToList();
         Func<string, double?> used;
         if (quota is UserQuota { User: var name })
         {
-            var (auth, use) = (gate.Auth, TenantUse.ByUser(gate).GetValueOrDefault(name));
+            var auth = gate.Auth;
+            var use = TenantUse.ByUser(gate).GetValueOrDefault(name);
             used = limit => use?.Of(limit);
             var idle = !auth.IsEnabled ? "Authentication is off, so quotas of users have no effect."
                 : name.Length == 0 ? null

@@ -5,13 +5,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>What fills the store, and who causes the load: <c>/v1/usage</c>.</summary>
+/// <summary>Reports storage by prefix and load by user: <c>/v1/usage</c>.</summary>
 internal sealed class UsageRoutes(RequestGate gate)
 {
     /// <summary>The most prefixes, and the most users, in a response.</summary>
     public const int RowsMax = 1_000;
 
-    /// <summary>Rows per view. Between steps the scan holds no history and no thread.</summary>
+    /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
     private const int StepRowsMax = 4_096;
 
     private static readonly TimeSpan PageTimeMax = TimeSpan.FromMilliseconds(500);
@@ -30,7 +30,8 @@ internal sealed class UsageRoutes(RequestGate gate)
         var limit = options.Limit <= RowsMax ? options.Limit : throw new ProblemException(
             Problem.BadQuery,
             $"Query parameter 'limit': expected a whole number from 1 to {RowsMax}, found '{options.Limit}'.");
-        var (request, prefix) = (ClientRequest.Of(http), options.ShortPrefix);
+        var request = ClientRequest.Of(http);
+        var prefix = options.ShortPrefix;
         var delimiter = options.Given.HasFlag(QueryFields.Delimiter) ? options.Delimiter : [(byte)'/'];
         var scan = new UsageScan(prefix, delimiter, limit, TenantJson.PositionOf(options.Cursor));
         await request.CatchUpAsync().ConfigureAwait(false);
@@ -57,7 +58,7 @@ internal sealed class UsageRoutes(RequestGate gate)
         PrefixQuota? QuotaOf(byte[] name) => quotas.GetValueOrDefault(Convert.ToBase64String(name));
     }
 
-    /// <summary>Needs no quorum, so that an overloaded cluster can be diagnosed.</summary>
+    /// <summary>Reports the load by user. It needs no quorum, so that an overloaded cluster can be diagnosed.</summary>
     private Task GetUsersAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
@@ -67,7 +68,8 @@ internal sealed class UsageRoutes(RequestGate gate)
     private async Task GetLeasesAsync(HttpContext http, RequestTarget target)
     {
         var options = QueryOptions.Parse(target.Query, QueryFields.User | QueryFields.Limit);
-        var (request, user) = (ClientRequest.Of(http), options.RequiredUser);
+        var request = ClientRequest.Of(http);
+        var user = options.RequiredUser;
         await request.CatchUpAsync().ConfigureAwait(false);
         if (!new TenantSight(request.Caller).HasUser(user))
         {
@@ -107,7 +109,7 @@ internal sealed class UsageRoutes(RequestGate gate)
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();
 
-            // After the view is open, so that the permissions are at least as new as its rows.
+            // Check permissions after opening the view, so that they are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
             var sight = new TenantSight(request.Caller);
             scan.Step(view, sight.Readable, StepRowsMax);
@@ -120,7 +122,9 @@ internal sealed class UsageRoutes(RequestGate gate)
 
     private void WriteUsers(Utf8JsonWriter json, TenantSight sight)
     {
-        var (status, quotas, auth) = (gate.Status, gate.Quotas, gate.Auth);
+        var status = gate.Status;
+        var quotas = gate.Quotas;
+        var auth = gate.Auth;
         var users = TenantUse.ByUser(gate).Values.Where(use => sight.HasUser(use.User))
             .OrderByDescending(use => use.Of(QuotaLimits.RequestsPerSecond)).ThenByDescending(use => use.LeaseCount)
             .ThenBy(use => use.User, StringComparer.Ordinal).ToList();

@@ -9,7 +9,9 @@ namespace Kvorum.Server.Rest;
 /// <param name="from">The first key to count; empty for all.</param>
 internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, byte[] from)
 {
-    /// <summary>Keys that agree in this many bytes after the prefix form a group, which bounds its name.</summary>
+    /// <summary>
+    /// The maximum length of a group's name after the prefix. Keys that share this many bytes form one group.
+    /// </summary>
     public const int NameBytesMax = 256;
 
     private readonly RangeQuery _range = RangeQuery.Prefix(prefix);
@@ -28,7 +30,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     /// <param name="readable">Sorted, disjoint ranges; other keys are not visited.</param>
     public void Step(IEngineView view, IEnumerable<KeyPermission> readable, int rowsMax)
     {
-        var (start, visitor) = (Next, new Visitor(this, rowsMax));
+        var start = Next;
+        var visitor = new Visitor(this, rowsMax);
         Next = null;
         foreach (var (first, end) in TenantSight.Clip(readable, _range, start).TakeWhile(_ => Next is null))
         {
@@ -57,11 +60,16 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
             _first ??= _open;
         }
 
-        (_open.Bytes, _open.Keys) = (_open.Bytes + bytes, _open.Keys + 1);
-        (Bytes, Keys) = (Bytes + bytes, Keys + 1);
+        _open.Bytes += bytes;
+        _open.Keys++;
+        Bytes += bytes;
+        Keys++;
     }
 
-    /// <summary>A delimiter right after the prefix ends no level, or all of /registry/... would be just "/".</summary>
+    /// <summary>
+    /// Creates the group of a key. A delimiter directly after the prefix is skipped; otherwise all of /registry/...
+    /// would be grouped as "/".
+    /// </summary>
     private Group GroupOf(ReadOnlySpan<byte> key)
     {
         var name = key[..Math.Min(key.Length, prefix.Length + NameBytesMax)];
@@ -93,7 +101,7 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
 
         public bool IsKey => isKey;
 
-        /// <summary>Rises with the name.</summary>
+        /// <summary>A number that orders the groups by name.</summary>
         public long Order => order;
 
         public long Bytes { get; set; }
@@ -107,7 +115,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
 
         public bool Visit(in Row row)
         {
-            if (_rows++ == rowsMax)
+            _rows++;
+            if (_rows > rowsMax)
             {
                 scan.Next = row.Key.ToArray();
                 return false;

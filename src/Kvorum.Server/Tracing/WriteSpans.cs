@@ -45,10 +45,13 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
         return result;
     }
 
-    /// <summary>A write that fails ends in the stage that it had reached.</summary>
+    /// <summary>
+    /// Adds the spans up to the commit. For a failed write, the stage that it had reached gets the error.
+    /// </summary>
     private void AddQueueAndReplication(NodeStatus status, string? errorType)
     {
-        var (proposedAt, now) = (_timeline.ProposedAt, Time.GetTimestamp());
+        var proposedAt = _timeline.ProposedAt;
+        var now = Time.GetTimestamp();
         if (proposedAt != 0)
         {
             Start("queue", _startedAt, proposedAt)?.Stop();

@@ -8,10 +8,12 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
 {
-    /// <summary>By leader and learner: the leader's last index at each tick since the learner keeps up.</summary>
+    /// <summary>
+    /// For each leader and learner, the leader's last index at every tick for which the learner has been keeping up.
+    /// </summary>
     private readonly Dictionary<(int Leader, NodeId Learner), (Term Term, List<LogIndex> Ends)> _streaks = [];
 
-    /// <summary>The round under way, and those that promotion requires.</summary>
+    /// <summary>The time allowed for a promotion: the current catch-up round plus the required rounds.</summary>
     private int TicksMax => (RaftNode.PromotionRounds + 1) * (settings.ElectionTicks + settings.HeartbeatTicks);
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
@@ -41,10 +43,12 @@ internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
     {
         if (!_streaks.TryGetValue((node, learner.Node), out var streak) || streak.Term != raft.Term)
         {
-            _streaks[(node, learner.Node)] = streak = (raft.Term, []);
+            streak = (raft.Term, []);
+            _streaks[(node, learner.Node)] = streak;
         }
 
-        var (ends, lagTicksMax) = (streak.Ends, settings.ElectionTicks / 2);
+        var ends = streak.Ends;
+        var lagTicksMax = settings.ElectionTicks / 2;
         ends.Add(raft.LastEntry.Index);
         if (ends.Count > lagTicksMax && learner.Match < ends[^(lagTicksMax + 1)])
         {

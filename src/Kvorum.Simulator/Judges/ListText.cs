@@ -4,8 +4,8 @@ using System.Text;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// The judges' own reading of lists (a JSON array of strings, RFC 8259), so that no judge trusts the parser of the
-/// code it judges.
+/// Parses and formats lists (JSON arrays of strings, RFC 8259), so that the checkers do not depend on the parser of the
+/// code under test.
 /// </summary>
 internal static class ListText
 {
@@ -105,7 +105,8 @@ internal static class ListText
                 continue;
             }
 
-            if (++at >= text.Length || !TryEscape(text, ref at, out var letter))
+            at++;
+            if (at >= text.Length || !TryEscape(text, ref at, out var letter))
             {
                 return false;
             }
@@ -114,7 +115,9 @@ internal static class ListText
         }
 
         items.Add(item.ToString());
-        return at++ < text.Length;
+        var hasClosingQuote = at < text.Length;
+        at++;
+        return hasClosingQuote;
     }
 
     private static bool TryEscape(string text, ref int at, out char letter)

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Ends, pauses and restarts of processes, and clocks.</summary>
+/// <summary>Injects process crashes, pauses and restarts, and clock faults.</summary>
 internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNode[] nodes, FaultDriver driver)
 {
     private const int WallJumpSeconds = 100_000;
@@ -12,12 +12,24 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         var node = nodes[fault.Nodes[0] - 1];
         switch (fault.Kind)
         {
-            case FaultKind.Crash: End(node, fault.Duration, fault.Amount % 2 == 0 ? null : Keeps); break;
-            case FaultKind.CrashAtDiskOperation: Arm(node, fault); break;
-            case FaultKind.CrashAfterSend: Arm(node, fault); break;
-            case FaultKind.KillThenPowerLoss: PlanKill(node, fault); break;
-            case FaultKind.Pause: Pause(node, fault); break;
-            case FaultKind.Starve: Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount)); break;
+            case FaultKind.Crash:
+                End(node, fault.Duration, fault.Amount % 2 == 0 ? null : Keeps);
+                break;
+            case FaultKind.CrashAtDiskOperation:
+                Arm(node, fault);
+                break;
+            case FaultKind.CrashAfterSend:
+                Arm(node, fault);
+                break;
+            case FaultKind.KillThenPowerLoss:
+                PlanKill(node, fault);
+                break;
+            case FaultKind.Pause:
+                Pause(node, fault);
+                break;
+            case FaultKind.Starve:
+                Starve(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount));
+                break;
             case FaultKind.SlowApply:
                 foreach (var slow in fault.Amount % 2 == 0 ? [node] : nodes)
                 {
@@ -28,9 +40,14 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             case FaultKind.RestartLoop:
                 Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
                 break;
-            case FaultKind.PowerLoss: LosePower(fault); break;
-            case FaultKind.GracefulStop: HandOver(node, fault); break;
-            default: break;
+            case FaultKind.PowerLoss:
+                LosePower(fault);
+                break;
+            case FaultKind.GracefulStop:
+                HandOver(node, fault);
+                break;
+            default:
+                break;
         }
     }
 
@@ -47,7 +64,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
                 node.Clock.JumpForward(fault.Amount);
                 node.Clock.JumpWall((fault.Amount % WallJumpSeconds - WallJumpSeconds / 2) * 1_000_000);
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 
@@ -92,7 +110,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             fault.Amount < 100 ? "wal" : "snap", (int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
     }
 
-    /// <summary>A fault's own draws: without it, no other draw moves.</summary>
+    /// <summary>Creates a random sequence for one fault, so that removing the fault changes no other draw.</summary>
     private ChanceSource ChanceOf(Fault fault) => new(world.Chance, ChanceStream.Fault, (ulong)fault.Number);
 
     private void Pause(SimNode node, Fault fault)
@@ -101,7 +119,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         node.PausedUntil = Math.Max(node.PausedUntil, world.Now + fault.Duration);
         if (fault.Amount % 2 == 0)
         {
-            // The machine was frozen: its clock, too. The event comes before what waits for the end of the pause.
+            // Freeze the node's clock too. This event runs before the events that wait for the pause to end.
             driver.After(fault.Duration, () => node.Clock.StoodStillSince(began));
         }
     }
@@ -133,7 +151,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             if (node.IsPoisoned)
             {
-                return; // What its disk lost would show while everybody forgets.
+                return; // Latent disk damage would surface just as all nodes lose their volatile state.
             }
         }
 

@@ -20,11 +20,12 @@ internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver
             case FaultKind.FinalizeUpgrade when TryFinalize(inUse[0]) && fault.Amount % 2 != 0:
                 Replace(inUse[^1], isOld: true, fault.Duration);
                 break;
-            default: break;
+            default:
+                break;
         }
     }
 
-    /// <summary>Once finalization has begun, the remedy for a node with an old build is to upgrade it.</summary>
+    /// <summary>Upgrades all remaining old builds once finalization has begun, as an operator would.</summary>
     public void Heal()
     {
         if (Array.Exists(nodes, node => node.IsFenced))

@@ -2,7 +2,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Simulator;
 
-/// <summary>The port <see cref="IDisk"/> of one process: counts operations, fails as planned.</summary>
+/// <summary>One process's <see cref="IDisk"/>, which counts operations and injects the planned failures.</summary>
 internal sealed class SimDiskHandle(SimProcess process) : IDisk
 {
     private const int NoSpace = 28;
@@ -11,12 +11,13 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     private readonly SimDisk _disk = process.Node.Disk;
     private readonly SimWorld _world = process.World;
 
-    /// <summary>The process ends at the so-many-th operation from now that changes something; 0: at none.</summary>
+    /// <summary>The number of modifying operations until the process crashes; 0 for never.</summary>
     public int OperationsUntilCrash { get; set; }
 
     public IDiskFile Open(string path, bool create)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         if (!_disk.Names.TryGetValue(path, out var file))
         {
             if (!create)
@@ -26,7 +27,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
             ThrowIfNoSpace(path);
             Operate(TraceKind.DiskName, path, 0);
-            _disk.Change(null, path, file = new SimFile());
+            file = new SimFile();
+            _disk.Change(null, path, file);
             EndOperation(path);
         }
 
@@ -41,7 +43,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public IReadOnlyList<string> List(string directory)
     {
-        ThrowIfGone(directory = Plain(directory));
+        directory = Plain(directory);
+        ThrowIfGone(directory);
         var found = new List<string>();
         for (var i = 0; i < _disk.Names.Count; i++)
         {
@@ -59,7 +62,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void Rename(string from, string to)
     {
-        ThrowIfGone(from = Plain(from));
+        from = Plain(from);
+        ThrowIfGone(from);
         if (!_disk.Names.TryGetValue(from, out var file))
         {
             throw new IOException($"rename {from}: No such file or directory (error 2).", 2);
@@ -73,7 +77,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void Delete(string path)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         if (_disk.Names.ContainsKey(path))
         {
             ThrowIfNoSpace(path);
@@ -85,7 +90,8 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
 
     public void SyncDirectory(string path)
     {
-        ThrowIfGone(path = Plain(path));
+        path = Plain(path);
+        ThrowIfGone(path);
         process.Node.BeforeSync(path);
         Operate(TraceKind.DiskName, path, 3);
         EndOperation(path);
@@ -99,7 +105,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         return _disk.TryLock(path) ? new HeldLock(this, path) : null;
     }
 
-    /// <summary>Paths are joined with the host's separator, on which no run may depend.</summary>
+    /// <summary>Normalizes path separators, so that a run does not depend on the host's operating system.</summary>
     private static string Plain(string path) => path.Replace('\\', '/');
 
     private void ThrowIfGone(string path)
@@ -142,10 +148,16 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         _world.Trace(kind, process.Place, what, (ulong)path.Length);
     }
 
-    /// <summary>The planned end of the process comes after the operation had its effect, before it is told.</summary>
+    /// <summary>Triggers the planned crash when it is due, before the disk operation returns to its caller.</summary>
     private void EndOperation(string path)
     {
-        if (OperationsUntilCrash > 0 && --OperationsUntilCrash == 0)
+        if (OperationsUntilCrash <= 0)
+        {
+            return;
+        }
+
+        OperationsUntilCrash--;
+        if (OperationsUntilCrash == 0)
         {
             process.Node.CrashHere();
             ThrowIfGone(path);
@@ -163,12 +175,15 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
         }
     }
 
-    /// <summary>A write that fails may have stored its first bytes.</summary>
+    /// <summary>
+    /// Injects ENOSPC if that fault is active. A failing write may first store a prefix of its bytes.
+    /// </summary>
     private void ThrowIfNoSpace(string path, SimFile? file = null, ReadOnlySpan<byte> bytes = default, long offset = 0)
     {
         if (_disk.NoSpace is var (until, perMillion, chance) && until > _world.Now && chance.Hits(perMillion))
         {
-            if (chance.Below(2) * chance.Below(bytes.Length) is > 0 and var stored)
+            var stored = chance.Below(2) * chance.Below(bytes.Length);
+            if (stored > 0)
             {
                 file?.Write(bytes[..stored], offset);
             }

@@ -6,17 +6,20 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The fixed parts of a snapshot file and of the note about a transfer; drawings in docs/formats.md.</summary>
+/// <summary>
+/// Encodes the header, chunks and footer of a snapshot file, and the metadata file of a transfer. The layouts are in
+/// docs/formats.md.
+/// </summary>
 internal static class SnapshotFormat
 {
     public const int ChunkBytes = 64 * 1024;
     public const int ChunkHeaderBytes = 16;
     public const int FooterBytes = 24;
 
-    /// <summary>So much of a header tells the <see cref="BodyFormat"/>.</summary>
+    /// <summary>The number of header bytes needed to read the <see cref="BodyFormat"/>.</summary>
     public const int FormatBytes = 24;
 
-    /// <summary>A whole chunk with its header.</summary>
+    /// <summary>The size of a full chunk, including its header.</summary>
     public const int FrameBytes = ChunkHeaderBytes + ChunkBytes;
 
     public const int HeaderBytesMax = FixedHeaderBytes + MembershipCodec.BytesMax;
@@ -25,7 +28,17 @@ internal static class SnapshotFormat
     private const uint Version = 2;
     private const int FixedHeaderBytes = 48;
     private const int FixedNoteBytes = 56;
+    private const int VersionAt = 8;
     private const int ChecksumAt = 12;
+    private const int GroupAt = 16;
+    private const int FormatAt = 20;
+    private const int LastIncludedAt = 24;
+    private const int ChunkSizeAt = 40;
+    private const int MembershipAt = 44;
+    private const int TransferLengthAt = 40;
+    private const int TransferChecksumAt = 48;
+    private const int TransferMembershipAt = 52;
+    private const int FileChecksumAt = 16; // Relative to the start of the footer.
     private const int UnsyncedBytesMax = 32 << 20;
 
     private static ReadOnlySpan<byte> Magic => "KVSNAP1\0"u8;
@@ -69,22 +82,22 @@ internal static class SnapshotFormat
     {
         var bytes = new byte[FixedHeaderBytes + MembershipCodec.Size(membership)];
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(20), (uint)format);
-        WalBodies.Write(bytes.AsSpan(24), lastIncluded);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(40), ChunkBytes);
-        WriteMembership(bytes.AsSpan(44), membership);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(VersionAt), Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(GroupAt), group.Value);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(FormatAt), (uint)format);
+        WalBodies.Write(bytes.AsSpan(LastIncludedAt), lastIncluded);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChunkSizeAt), ChunkBytes);
+        WriteMembership(bytes.AsSpan(MembershipAt), membership);
         salt = Crc32C.Of(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChecksumAt), salt);
         return bytes;
     }
 
-    /// <summary>How much of a file to read so that its header is in it: small files are read whole.</summary>
+    /// <summary>Returns the number of bytes to read from a file to be sure of including its header.</summary>
     public static int HeaderBytesIn(IDiskFile file) => (int)Math.Min(file.Length, HeaderBytesMax);
 
     /// <summary>Reads a header at the start of <paramref name="input"/>.</summary>
-    /// <returns>Null when it is whole, else what is wrong with it.</returns>
+    /// <returns>Null if the header is valid; otherwise a description of the problem.</returns>
     public static string? ReadHeader(
         ReadOnlySpan<byte> input,
         GroupId group,
@@ -102,8 +115,8 @@ internal static class SnapshotFormat
             return "no snapshot header";
         }
 
-        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
-        length = FixedHeaderBytes + MembershipBytes(version, input[44..]);
+        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]);
+        length = FixedHeaderBytes + MembershipBytes(version, input[MembershipAt..]);
         if (length > input.Length || length > HeaderBytesMax || !TryVerify(input[..length], out salt))
         {
             return "the header does not match its checksum";
@@ -111,22 +124,24 @@ internal static class SnapshotFormat
 
         if (version is < 1 or > Version
             || FormatOf(input) is < BodyFormat.Plain or > BodyFormat.Files
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[40..]) != ChunkBytes)
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[ChunkSizeAt..]) != ChunkBytes)
         {
             return "written by a version this one does not know";
         }
 
-        if (BinaryPrimitives.ReadUInt32LittleEndian(input[16..]) != group.Value)
+        if (BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..]) != group.Value)
         {
             return "a snapshot of another group";
         }
 
-        lastIncluded = WalBodies.ReadEntryId(input[24..]);
-        return TryReadMembership(version, input[44..length], out membership) ? null : "a membership that cannot be";
+        lastIncluded = WalBodies.ReadEntryId(input[LastIncludedAt..]);
+        return TryReadMembership(version, input[MembershipAt..length], out membership)
+            ? null
+            : "a membership that cannot be";
     }
 
     public static BodyFormat FormatOf(ReadOnlySpan<byte> header) =>
-        (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[20..]);
+        (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[FormatAt..]);
 
     /// <summary>The bytes of a whole file that has no body.</summary>
     public static byte[] WriteWithoutBody(GroupId group, EntryId lastIncluded, Membership membership)
@@ -141,7 +156,7 @@ internal static class SnapshotFormat
     {
         output[..FooterBytes].Clear();
         BinaryPrimitives.WriteInt64LittleEndian(output[8..], bodyBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[16..], fileChecksum);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[FileChecksumAt..], fileChecksum);
         BinaryPrimitives.WriteUInt32LittleEndian(output[4..], Crc32C.Of(salt, output[8..FooterBytes]));
     }
 
@@ -152,9 +167,9 @@ internal static class SnapshotFormat
         return input.SequenceEqual(expected);
     }
 
-    /// <summary>Whether it is a footer at all, whatever file checksum it names.</summary>
+    /// <summary>Whether the bytes are a valid footer, without verifying the file checksum that it contains.</summary>
     public static bool IsFooter(ReadOnlySpan<byte> input, uint salt, long bodyBytes) =>
-        IsFooter(input, salt, bodyBytes, BinaryPrimitives.ReadUInt32LittleEndian(input[16..]));
+        IsFooter(input, salt, bodyBytes, BinaryPrimitives.ReadUInt32LittleEndian(input[FileChecksumAt..]));
 
     /// <summary>Fills in the header in front of <paramref name="dataBytes"/> bytes of data.</summary>
     public static void WriteChunkHeader(Span<byte> chunk, uint salt, long bodyOffset, int dataBytes)
@@ -171,17 +186,17 @@ internal static class SnapshotFormat
         BinaryPrimitives.ReadInt64LittleEndian(chunk[8..]) == bodyOffset
         && BinaryPrimitives.ReadUInt32LittleEndian(chunk[4..]) == ChunkChecksum(chunk, salt, dataBytes);
 
-    /// <summary>The note that says which snapshot the received bytes belong to.</summary>
+    /// <summary>Encodes the metadata file that identifies a partly received snapshot.</summary>
     public static byte[] WriteNote(GroupId group, SnapshotDescriptor snapshot)
     {
         var bytes = new byte[FixedNoteBytes + MembershipCodec.Size(snapshot.Membership)];
         NoteMagic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(8), Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(16), group.Value);
-        WalBodies.Write(bytes.AsSpan(24), snapshot.LastIncluded);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(40), snapshot.Length);
-        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(48), snapshot.Checksum);
-        WriteMembership(bytes.AsSpan(52), snapshot.Membership);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(VersionAt), Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(GroupAt), group.Value);
+        WalBodies.Write(bytes.AsSpan(LastIncludedAt), snapshot.LastIncluded);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(TransferLengthAt), snapshot.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(TransferChecksumAt), snapshot.Checksum);
+        WriteMembership(bytes.AsSpan(TransferMembershipAt), snapshot.Membership);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(ChecksumAt), Crc32C.Of(bytes));
         return bytes;
     }
@@ -191,20 +206,20 @@ internal static class SnapshotFormat
     {
         snapshot = null;
         if (input.Length < FixedNoteBytes || !input.StartsWith(NoteMagic)
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[8..]) != Version
-            || FixedNoteBytes + MembershipBytes(Version, input[52..]) != input.Length
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]) != Version
+            || FixedNoteBytes + MembershipBytes(Version, input[TransferMembershipAt..]) != input.Length
             || !TryVerify(input, out _)
-            || BinaryPrimitives.ReadUInt32LittleEndian(input[16..]) != group.Value
-            || !TryReadMembership(Version, input[52..], out var membership))
+            || BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..]) != group.Value
+            || !TryReadMembership(Version, input[TransferMembershipAt..], out var membership))
         {
             return false;
         }
 
         snapshot = new SnapshotDescriptor(
-            WalBodies.ReadEntryId(input[24..]),
+            WalBodies.ReadEntryId(input[LastIncludedAt..]),
             membership,
-            BinaryPrimitives.ReadUInt64LittleEndian(input[40..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[48..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(input[TransferLengthAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[TransferChecksumAt..]));
         return true;
     }
 
@@ -223,7 +238,10 @@ internal static class SnapshotFormat
         return ~Crc32C.Continue(register, input[(ChecksumAt + 4)..]) == checksum;
     }
 
-    /// <summary>Bytes of the membership behind its length; version 1 had two counts and the ids there.</summary>
+    /// <summary>
+    /// Returns the size of the membership that follows the length field. In version 1, that field held the counts of
+    /// voter and learner ids.
+    /// </summary>
     private static int MembershipBytes(uint version, ReadOnlySpan<byte> input) => version == 1
         ? 8 * (BinaryPrimitives.ReadUInt16LittleEndian(input) + BinaryPrimitives.ReadUInt16LittleEndian(input[2..]))
         : (int)Math.Min(BinaryPrimitives.ReadUInt32LittleEndian(input), int.MaxValue / 2);
@@ -261,7 +279,7 @@ internal static class SnapshotFormat
             }
         }
 
-        // Membership stops the replica on a wrong list; a file or a peer must not be able to do that.
+        // Validate first: Membership treats invalid lists as a broken invariant, which would stop the replica.
         if (!IsAscending(voters) || !IsAscending(learners) || voters.Intersect(learners).Any())
         {
             return false;

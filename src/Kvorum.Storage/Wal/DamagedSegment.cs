@@ -11,17 +11,18 @@ internal static class DamagedSegment
     /// <exception cref="DataDirectoryException">An intact header names another cluster, node or version.</exception>
     public static WalScan Open(IDiskFile stored, ulong sequence, WalOptions? owner, WalWindow window)
     {
-        var (file, size) = (new ZeroedWhereUnreadable(stored), Math.Min(stored.Length, WalOptions.SegmentBytesMax));
+        var file = new ZeroedWhereUnreadable(stored);
+        var size = Math.Min(stored.Length, WalOptions.SegmentBytesMax);
         var front = new byte[WalSegmentHeader.Bytes];
         file.Read(front, 0);
         owner ??= new WalOptions
         {
-            ClusterId = BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(16)),
-            Node = new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(24))),
+            ClusterId = BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(WalSegmentHeader.ClusterAt)),
+            Node = new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(front.AsSpan(WalSegmentHeader.NodeAt))),
         };
         try
         {
-            var statedSize = BinaryPrimitives.ReadInt64LittleEndian(front.AsSpan(40));
+            var statedSize = BinaryPrimitives.ReadInt64LittleEndian(front.AsSpan(WalSegmentHeader.SizeAt));
             var header = WalSegmentHeader.Read(file.Path, front, statedSize, owner, sequence, out var salt);
             return new WalScan(new WalSegment(file, sequence, size, salt), header, window);
         }
@@ -32,15 +33,21 @@ internal static class DamagedSegment
         }
     }
 
-    /// <summary>Each record's checksum gives a salt. It is the segment's if the next record gives the same.</summary>
+    /// <summary>
+    /// Recovers the salt of a segment whose header is lost. A salt can be derived from each record's checksum, and is
+    /// accepted if two consecutive records agree.
+    /// </summary>
     private static uint FindSalt(WalScan scan)
     {
-        for (long offset = WalSegmentHeader.Bytes; offset < scan.FindWritten(); offset += 8)
+        for (long offset = WalSegmentHeader.Bytes; offset < scan.FindWritten(); offset += WalRecordHeader.Alignment)
         {
-            if (scan.TryReadAt(offset, out var first) && scan.TryReadAt(offset + first.PaddedLength, out var next)
-                && SaltOf(first) is var salt && salt == SaltOf(next))
+            if (scan.TryReadAt(offset, out var first) && scan.TryReadAt(offset + first.PaddedLength, out var next))
             {
-                return salt;
+                var salt = SaltOf(first);
+                if (salt == SaltOf(next))
+                {
+                    return salt;
+                }
             }
         }
 
@@ -50,7 +57,7 @@ internal static class DamagedSegment
             Crc32C.StartOf(record.Checksum, scan.Read(record.Offset, record.PaddedLength).Span[4..]);
     }
 
-    /// <summary>Gives zeros for the sectors that cannot be read, so that the records around them can.</summary>
+    /// <summary>Returns zeros for unreadable sectors, so that the records around them can still be read.</summary>
     private sealed class ZeroedWhereUnreadable(IDiskFile file) : IDiskFile
     {
         private const int SectorBytes = 4096;

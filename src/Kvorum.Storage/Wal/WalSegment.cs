@@ -5,7 +5,7 @@ using Kvorum.Raft;
 
 namespace Kvorum.Storage;
 
-/// <summary>The first bytes of a segment: whose it is, which one, and how it ties to the one before.</summary>
+/// <summary>A segment's header: its owner, its sequence number, and its link to the previous segment.</summary>
 /// <remarks>
 /// <code>
 /// 0       8       12      16      24      32       40      48       52        56        60       64
@@ -19,25 +19,34 @@ internal readonly record struct WalSegmentHeader(
     public const int Bytes = 64;
 
     private const uint Version = 1;
+    private const int VersionAt = 8;
+    private const int HeaderLengthAt = 12;
+    public const int ClusterAt = 16;
+    public const int NodeAt = 24;
+    private const int SequenceAt = 32;
+    public const int SizeAt = 40;
+    private const int PreviousEndAt = 48;
+    private const int PreviousChainAt = 52;
+    private const int ReservedAt = 56;
     private const int ChecksumAt = 60;
 
     private static ReadOnlySpan<byte> Magic => "KVWAL01\0"u8;
 
     /// <summary>
-    /// Writes the header and returns its checksum: the salt and the first link of the segment's chain.
+    /// Writes the header and returns its checksum, which salts the records' checksums and starts their chain.
     /// </summary>
     public uint Write(Span<byte> output)
     {
         Magic.CopyTo(output);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[8..], Version);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[12..], Bytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[16..], ClusterId);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[24..], Node.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(output[32..], Sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(output[40..], Size);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[48..], PreviousEnd);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[52..], PreviousChain);
-        BinaryPrimitives.WriteUInt32LittleEndian(output[56..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[VersionAt..], Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[HeaderLengthAt..], Bytes);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[ClusterAt..], ClusterId);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[NodeAt..], Node.Value);
+        BinaryPrimitives.WriteUInt64LittleEndian(output[SequenceAt..], Sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(output[SizeAt..], Size);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[PreviousEndAt..], PreviousEnd);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[PreviousChainAt..], PreviousChain);
+        BinaryPrimitives.WriteUInt32LittleEndian(output[ReservedAt..], 0);
         var checksum = Crc32C.Of(output[..ChecksumAt]);
         BinaryPrimitives.WriteUInt32LittleEndian(output[ChecksumAt..], checksum);
         return checksum;
@@ -46,7 +55,7 @@ internal readonly record struct WalSegmentHeader(
     /// <summary>Reads and checks the header at the start of a segment.</summary>
     /// <exception cref="WalCorruptException">It is damaged.</exception>
     /// <exception cref="DataDirectoryException">
-    /// It is whole, but of another cluster, node or version: no rot, and nothing to repair.
+    /// The header is intact but belongs to another cluster, node or version, so the log must not be repaired.
     /// </exception>
     public static WalSegmentHeader Read(
         string file, ReadOnlySpan<byte> input, long fileBytes, WalOptions options, ulong sequence, out uint checksum)
@@ -59,22 +68,22 @@ internal readonly record struct WalSegmentHeader(
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(input[ChecksumAt..]);
         var computed = Crc32C.Of(input[..ChecksumAt]);
         Check(computed == checksum, file, ChecksumAt, $"header checksum {computed:x8}", $"{checksum:x8}");
-        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[8..]);
+        var version = BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]);
         Require(version == Version, file, $"format version {Version}", $"version {version}");
 
         var header = new WalSegmentHeader(
-            BinaryPrimitives.ReadUInt64LittleEndian(input[16..]),
-            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[24..])),
-            BinaryPrimitives.ReadUInt64LittleEndian(input[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(input[40..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[48..]),
-            BinaryPrimitives.ReadUInt32LittleEndian(input[52..]));
+            BinaryPrimitives.ReadUInt64LittleEndian(input[ClusterAt..]),
+            new NodeId(BinaryPrimitives.ReadUInt64LittleEndian(input[NodeAt..])),
+            BinaryPrimitives.ReadUInt64LittleEndian(input[SequenceAt..]),
+            BinaryPrimitives.ReadInt64LittleEndian(input[SizeAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[PreviousEndAt..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(input[PreviousChainAt..]));
         Require(
             header.ClusterId == options.ClusterId, file,
             $"cluster {options.ClusterId:x}", $"a segment of cluster {header.ClusterId:x}");
         Require(header.Node == options.Node, file, $"node {options.Node}", $"a segment of node {header.Node}");
-        Check(header.Sequence == sequence, file, 32, $"segment {sequence}", $"segment {header.Sequence}");
-        Check(header.Size == fileBytes, file, 40, $"a file of {header.Size} bytes", $"{fileBytes} bytes");
+        Check(header.Sequence == sequence, file, SequenceAt, $"segment {sequence}", $"segment {header.Sequence}");
+        Check(header.Size == fileBytes, file, SizeAt, $"a file of {header.Size} bytes", $"{fileBytes} bytes");
         return header;
     }
 
@@ -97,7 +106,9 @@ internal readonly record struct WalSegmentHeader(
     }
 }
 
-/// <summary>An open segment file. Readers lease it, so that cutting the log cannot close it under them.</summary>
+/// <summary>
+/// An open segment file. It is reference-counted, so that log truncation cannot close it during a read.
+/// </summary>
 internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint salt)
 {
     private readonly Lock _gate = new();
@@ -130,7 +141,7 @@ internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint
     {
         lock (_gate)
         {
-            Invariant.Holds(!_isRetired, "A segment that left the log is not read again.");
+            Invariant.Holds(!_isRetired, "A retired segment is never read.");
             _leases++;
         }
     }
@@ -144,7 +155,7 @@ internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint
         }
     }
 
-    /// <summary>The segment left the log: closes the file as soon as nobody reads it.</summary>
+    /// <summary>Marks the segment as no longer in use, and closes the file once its last reader is done.</summary>
     public void Retire()
     {
         lock (_gate)

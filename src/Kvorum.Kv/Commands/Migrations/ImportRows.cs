@@ -3,19 +3,24 @@ using System.Buffers;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Writes whole revisions of a migration's source under their own numbers, and skips those that are here already.
+/// Imports complete revisions from a migration's source under their original numbers, and skips those that the store
+/// already has.
 /// </summary>
 /// <remarks>
 /// A lease exists, without expiring, while an imported key is attached to it. A row that does not continue the history
 /// makes the migration <see cref="MigrationPhase.Failed"/>.
 /// </remarks>
-/// <param name="After">The rows are all that the source has above this revision, which the store must have.</param>
-/// <param name="Rows">From <see cref="Write"/>, by rising revision.</param>
+/// <param name="After">
+/// The rows continue the source's history after this revision, which the store must have reached.
+/// </param>
+/// <param name="Rows">The rows in revision order, encoded by <see cref="Write"/>.</param>
 public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : MigrationCommand
 {
     internal const long RevisionMax = long.MaxValue / 2;
 
-    /// <summary>Then compacts to this revision, if the store has it and has not done so.</summary>
+    /// <summary>
+    /// The revision to compact to after the import. It is ignored if it is in the future or already compacted.
+    /// </summary>
     public long CompactRevision { get; init; }
 
     public override CommandKind Kind => CommandKind.ImportRows;
@@ -30,7 +35,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
             for (var lowest = Math.Clamp(After, 1, RevisionMax) + 1; input is { Remaining: > 0, IsFailed: false };)
             {
                 var row = ReadRow(ref input);
-                var (revision, header) = (row.Header.Mod.Main, row.Header);
+                var revision = row.Header.Mod.Main;
+                var header = row.Header;
                 if (row.Key.IsEmpty || revision < lowest || revision > RevisionMax || (!header.IsTombstone
                     && (header.Version is < 1 or > RevisionMax || header.CreateRevision < 2
                         || header.CreateRevision > revision)))
@@ -67,11 +73,13 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
     internal static ImportRows? Read(ref ByteReader input)
     {
-        var (after, compact, rows) = (input.I64(), input.I64(), input.Memory(input.Length(int.MaxValue)));
+        var after = input.I64();
+        var compact = input.I64();
+        var rows = input.Memory(input.Length(int.MaxValue));
         return new ImportRows(after, rows) { CompactRevision = compact } is { IsWellFormed: true } read ? read : null;
     }
 
-    /// <summary>What attaching its keys to leases takes.</summary>
+    /// <summary>The memory needed to attach the imported keys to their leases.</summary>
     internal long LeaseBytes()
     {
         var bytes = 0L;
@@ -99,7 +107,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
             return false;
         }
 
-        var (known, revision) = (kv.Revision, 0L);
+        var known = kv.Revision;
+        var revision = 0L;
         var isChecked = migration.Phase is not MigrationPhase.Copying;
         for (var input = new ByteReader(Rows); input.Remaining > 0;)
         {
@@ -114,7 +123,7 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
         if (revision > kv.Revision)
         {
-            kv.SkipTo(revision); // Its tombstones deleted nothing.
+            kv.SkipTo(revision); // The last revision had only tombstones of missing keys.
         }
 
         if (CompactRevision > kv.CompactedRevision && CompactRevision <= kv.Revision)
@@ -125,10 +134,11 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         return true;
     }
 
-    /// <summary>Every revision changes a key, and every change follows the key's previous version.</summary>
+    /// <summary>Whether the row skips no revision and directly follows its key's previous version.</summary>
     private static bool ContinuesHistory(KvTransaction kv, in Row row)
     {
-        var (next, exists) = (row.Header, kv.TryGet(row.Key, out var previous));
+        var next = row.Header;
+        var exists = kv.TryGet(row.Key, out var previous);
         var expected = exists ? (previous.Header.CreateRevision, previous.Header.Version + 1) : (next.Mod.Main, 1);
         return next.Mod.Main <= kv.Revision + 1
             && (next.IsTombstone ? exists : (next.CreateRevision, next.Version) == expected);
@@ -136,7 +146,8 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
 
     private static Row ReadRow(scoped ref ByteReader input)
     {
-        var (revision, version) = (new Revision(input.I64(), 0), input.I64());
+        var revision = new Revision(input.I64(), 0);
+        var version = input.I64();
         var key = input.Span(input.U16());
         if (version == 0)
         {

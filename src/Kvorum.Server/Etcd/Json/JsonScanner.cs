@@ -14,7 +14,7 @@ internal struct JsonScanner(RequestLimits limits)
     /// <summary>Bytes scanned, up to the end of the object.</summary>
     public int Length { get; private set; }
 
-    /// <summary>There was something other than white space.</summary>
+    /// <summary>Whether anything other than white space has been scanned.</summary>
     public bool HasText { get; private set; }
 
     public bool IsComplete { get; private set; }
@@ -46,12 +46,26 @@ internal struct JsonScanner(RequestLimits limits)
     {
         switch (symbol)
         {
-            case var _ when _isEscaped: _isEscaped = false; break;
-            case '\\': _isEscaped = true; break;
-            case '"': _isInString = !_isInString; break;
-            case ',': _values++; break;
-            case '{' or '[': (_depth, _values) = (_depth + 1, _values + 1); break;
-            default: IsComplete = --_depth <= 0; break;
+            case var _ when _isEscaped:
+                _isEscaped = false;
+                break;
+            case '\\':
+                _isEscaped = true;
+                break;
+            case '"':
+                _isInString = !_isInString;
+                break;
+            case ',':
+                _values++;
+                break;
+            case '{' or '[':
+                _depth++;
+                _values++;
+                break;
+            default:
+                _depth--;
+                IsComplete = _depth <= 0;
+                break;
         }
     }
 }

@@ -14,7 +14,7 @@ internal static class AuthBuckets
 
     private static ReadOnlySpan<byte> RevisionKey => "authRevision"u8;
 
-    /// <summary>Empty for a store that never had a user or role.</summary>
+    /// <summary>The rows of the "auth" bucket; empty for a store that never had a user or role.</summary>
     public static IEnumerable<BucketRow> SettingsOf(AuthState auth)
     {
         var revision = new byte[sizeof(ulong)];
@@ -46,7 +46,9 @@ internal static class AuthBuckets
     }));
 
     /// <returns>Null for a store that never had a user or role, which any cluster version can hold.</returns>
-    /// <exception cref="InvalidDataException">Something cannot be kept. Dropping it could open the store.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A user or role cannot be restored. Skipping it could leave the store unprotected.
+    /// </exception>
     public static AuthState? Read(BoltReader file, string path)
     {
         var bytes = 0L;
@@ -66,10 +68,13 @@ internal static class AuthBuckets
         }
 
         IEnumerable<BucketRow> Rows(string bucket, int max) => file.Read(bucket).Select((row, index) =>
-            index < max && (bytes += row.Key.Length + row.Value.Length) <= AuthLimits.BytesMax
+        {
+            bytes += row.Key.Length + row.Value.Length;
+            return index < max && bytes <= AuthLimits.BytesMax
                 ? row
                 : throw new InvalidDataException(
-                    $"expected at most {max} rows in '{bucket}' and {AuthLimits.BytesMax} bytes in all, found more"));
+                    $"expected at most {max} rows in '{bucket}' and {AuthLimits.BytesMax} bytes in all, found more");
+        });
     }
 
     private static bool IsUnused(AuthState auth) =>
@@ -79,7 +84,8 @@ internal static class AuthBuckets
 
     private static (bool IsEnabled, ulong Revision) ReadSettings(BoltReader file)
     {
-        var (isEnabled, revision) = (false, AuthState.Empty.Revision);
+        var isEnabled = false;
+        var revision = AuthState.Empty.Revision;
         foreach (var row in file.Read("auth"))
         {
             if (row.Key.Span.SequenceEqual(EnabledKey) && row.Value.Span is [<= 1 and var flag])
@@ -106,7 +112,9 @@ internal static class AuthBuckets
         return new AuthUser(NameOf(row), passwordHash, user.Roles, revision);
     }
 
-    /// <summary>etcd stores permissions of unknown types, which allow nothing.</summary>
+    /// <summary>
+    /// Parses a role. It skips permissions of unknown types, which etcd stores but which grant nothing.
+    /// </summary>
     private static AuthRole RoleOf(BucketRow row) => new(NameOf(row),
     [
         .. V3.Role.Parser.ParseFrom(row.Value.Span).KeyPermission.Where(granted => Enum.IsDefined(granted.PermType))
