@@ -182,7 +182,7 @@ internal static class CommandLine
     {
         foreach (var line in message.Split(Environment.NewLine))
         {
-            Console.Error.WriteLine(TypedText.Escape(line));
+            Console.Error.WriteLine(UserInputText.Escape(line));
         }
     }
 

@@ -67,16 +67,16 @@ internal static class CommandParser
         string[] own = [.. command.Options.Where(option => !option.Hidden).Select(option => option.Name), "--help"];
         var check = new OptionTypos(parsed.RootCommandResult.Command, own, command);
         var words = Words(parsed, typed).ToList();
-        var refused = words.Where(word => check.Refuses(word.Text, PlaceOf(command, word.Owner)));
+        var refused = words.Where(word => check.Refuses(word.Text, RoleOf(command, word.Owner)));
 
         // An unknown option that was taken for a value displaces the real one.
         var displacing = words.Where(word =>
-            parsed.UnmatchedTokens.Count > 0 && word.Owner is Argument && check.Refuses(word.Text, WordPlace.Name));
+            parsed.UnmatchedTokens.Count > 0 && word.Owner is Argument && check.Refuses(word.Text, ArgumentRole.Name));
         return refused.Concat(displacing).FirstOrDefault() switch
         {
             ({ } text, Option { Arity.MinimumNumberOfValues: > 0 } option) =>
             [
-                $"{option.Name} needs a value, but is followed by {TypedText.Quote(OptionTypos.NameOf(text))}.",
+                $"{option.Name} needs a value, but is followed by {UserInputText.Quote(OptionTypos.NameOf(text))}.",
                 Escape(option),
             ],
             ({ } text, Argument argument) => [Explain(command, check, text), Escape(argument)],
@@ -106,10 +106,10 @@ internal static class CommandParser
         }
     }
 
-    private static WordPlace PlaceOf(Command command, Symbol? owner) =>
-        owner is Option { Arity.MinimumNumberOfValues: > 0 } ? WordPlace.Value
-        : owner?.Name == "NAME" && command.Parents.Any(parent => parent.Name == "quota") ? WordPlace.Prefix
-        : OptionTypos.PlaceOf(command.Name, owner?.Name);
+    private static ArgumentRole RoleOf(Command command, Symbol? owner) =>
+        owner is Option { Arity.MinimumNumberOfValues: > 0 } ? ArgumentRole.Value
+        : owner?.Name == "NAME" && command.Parents.Any(parent => parent.Name == "quota") ? ArgumentRole.Prefix
+        : OptionTypos.RoleOf(command.Name, owner?.Name);
 
     /// <summary>
     /// The library reads --dry-run=no as --dry-run and the argument 'no'. That suits only --prefix=app/.
@@ -125,7 +125,7 @@ internal static class CommandParser
         var argument = command.Arguments.FirstOrDefault(one => Suggestion.IsWithin(0, name, one.Name));
         return argument is null
             ? check.Explain(word)
-            : $"Unknown option {TypedText.Quote(name)}. {argument.Name} is an argument: {Help.UsageOf(command)}";
+            : $"Unknown option {UserInputText.Quote(name)}. {argument.Name} is an argument: {Help.UsageOf(command)}";
     }
 
     private static string Escape(Symbol? owner) => owner is Option

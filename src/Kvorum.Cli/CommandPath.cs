@@ -80,7 +80,8 @@ internal static class CommandPath
         string[] own = [.. options.Concat(group.Options).Where(one => !one.Hidden).Select(one => one.Name)];
         var name = OptionTypos.NameOf(words[0]);
         return own.Contains(name) || name == "--"
-            ? $"Expected a command before {TypedText.Quote(name)}: only connection options and --output may precede it."
+            ? $"Expected a command before {UserInputText.Quote(name)}: only connection options and --output may "
+                + "precede it."
             : new OptionTypos(root, [.. Shared, .. own, "--help"]).Explain(name);
     }
 

@@ -87,7 +87,7 @@ internal static class CommandSuggestion
             [] => parent is RootCommand or { Subcommands: [] } ? "" : Missing(parent),
             var meant => $"Did you mean {UsageErrors.Choices([.. meant.Select(name => $"'{name}'")])}?",
         };
-        return $"Unknown command {TypedText.Quote(words[0])}. {advice}".TrimEnd();
+        return $"Unknown command {UserInputText.Quote(words[0])}. {advice}".TrimEnd();
     }
 
     private static string? Advice(string word) => word switch

@@ -27,12 +27,12 @@ internal static class UsageErrors
 
     private static IEnumerable<string> TooMany(Command command, string[] values, IReadOnlyList<string> extra)
     {
-        yield return $"Unexpected argument {TypedText.Quote(extra[0])}. Usage: {Help.UsageOf(command)}";
+        yield return $"Unexpected argument {UserInputText.Quote(extra[0])}. Usage: {Help.UsageOf(command)}";
         if (command.Arguments is [.., { Name: "VALUE" or "ITEM" or "KEY" }] && values is [.. var before, var last])
         {
             string[] words = [.. before, string.Join(' ', [last, .. extra])];
             yield return $"Quote text that contains spaces: {Help.PathOf(command)} "
-                + string.Join(' ', words.Select(TypedText.ShellWord));
+                + string.Join(' ', words.Select(UserInputText.ShellWord));
         }
     }
 
@@ -49,7 +49,7 @@ internal static class UsageErrors
             && error.Message.Contains("\n\t", StringComparison.Ordinal)) // The parser's list of allowed values.
         {
             var choices = symbol.GetCompletions(CompletionContext.Empty).Select(item => item.Label).ToArray();
-            return $"{symbol.Name}: expected {Choices(choices)}, found {TypedText.Quote(token.Value)}."
+            return $"{symbol.Name}: expected {Choices(choices)}, found {UserInputText.Quote(token.Value)}."
                 + Suggestion.For(token.Value, choices);
         }
 

@@ -63,7 +63,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
                 _settings = await OpenAsync().ConfigureAwait(false);
             }
 
-            if (Take(_settings))
+            if (Apply(_settings))
             {
                 Announce();
             }
@@ -91,7 +91,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// Whether a change is already applied. It compares values, because after a restore a change can have an older
     /// revision than the one it undoes.
     /// </summary>
-    private bool IsTaken(DictionaryChange<string> change) =>
+    private bool IsApplied(DictionaryChange<string> change) =>
         Data.TryGetValue(SettingMistakes.PathOf(change.Key), out var value)
             ? !change.IsRemoved && value == change.Value
             : change.IsRemoved;
@@ -104,15 +104,15 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         Activity.Current = null; // The watch outlives the trace that loaded the settings.
         try
         {
-            var settings = _settings ??= await OpenWhenThereAsync().ConfigureAwait(false);
+            var settings = _settings ??= await OpenWhenAvailableAsync().ConfigureAwait(false);
             await using var changes = settings.Changes(cancel: _stop.Token).GetAsyncEnumerator();
             var next = changes.MoveNextAsync(); // Subscribe first, so that no change is missed.
-            TakeAndGoOn(settings);
+            ApplyAndNotify(settings);
             while (await next.ConfigureAwait(false))
             {
-                if (!IsTaken(changes.Current))
+                if (!IsApplied(changes.Current))
                 {
-                    TakeAndGoOn(settings);
+                    ApplyAndNotify(settings);
                 }
 
                 next = changes.MoveNextAsync();
@@ -128,7 +128,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
         }
     }
 
-    private async Task<DistributedDictionary<string>> OpenWhenThereAsync()
+    private async Task<DistributedDictionary<string>> OpenWhenAvailableAsync()
     {
         BackgroundCalls.Begin();
         for (string? refusal = null; ;)
@@ -153,9 +153,9 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// <summary>
     /// Applies the settings, and runs change callbacks on the thread pool so that they cannot delay later changes.
     /// </summary>
-    private void TakeAndGoOn(DistributedDictionary<string> settings)
+    private void ApplyAndNotify(DistributedDictionary<string> settings)
     {
-        if (Take(settings))
+        if (Apply(settings))
         {
             _ = Task.Run(Announce);
         }
@@ -165,7 +165,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// Applies all settings of one revision atomically, so that a reader never sees half of a transaction.
     /// </summary>
     /// <returns>Whether any has changed.</returns>
-    private bool Take(DistributedDictionary<string> settings)
+    private bool Apply(DistributedDictionary<string> settings)
     {
         lock (_taking)
         {

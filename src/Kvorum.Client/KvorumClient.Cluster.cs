@@ -13,10 +13,10 @@ public sealed partial class KvorumClient
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await _caller.ReadAsync(
+        var response = await _invoker.ReadAsync(
             EtcdMethods.MemberList, new V3.MemberListRequest { Linearizable = true }, options?.Timeout, cancel)
             .ConfigureAwait(false);
-        return [.. answer.Members.Select(member => new ClusterMember(
+        return [.. response.Members.Select(member => new ClusterMember(
             member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner))];
     }
 
@@ -28,16 +28,16 @@ public sealed partial class KvorumClient
         ArgumentNullException.ThrowIfNull(peerUrl);
         var url = $"{peerUrl.Scheme}://{peerUrl.Host}:{peerUrl.Port}";
         var request = new V3.MemberUpdateRequest { ID = id, PeerURLs = { url } };
-        return _caller.RepeatableAsync(EtcdMethods.MemberUpdate, request, options?.Timeout, cancel);
+        return _invoker.RepeatableAsync(EtcdMethods.MemberUpdate, request, options?.Timeout, cancel);
     }
 
     /// <summary>The active alarms of all members.</summary>
     public async Task<IReadOnlyList<ClusterAlarm>> ListAlarmsAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await _caller.ReadAsync(EtcdMethods.Alarm, new V3.AlarmRequest(), options?.Timeout, cancel)
+        var response = await _invoker.ReadAsync(EtcdMethods.Alarm, new V3.AlarmRequest(), options?.Timeout, cancel)
             .ConfigureAwait(false);
-        return [.. answer.Alarms.Select(alarm => new ClusterAlarm(alarm.MemberID, (ClusterAlarmKind)alarm.Alarm))];
+        return [.. response.Alarms.Select(alarm => new ClusterAlarm(alarm.MemberID, (ClusterAlarmKind)alarm.Alarm))];
     }
 
     /// <summary>Clears all alarms and returns them. A member still above its quota raises its alarm again.</summary>
@@ -53,7 +53,7 @@ public sealed partial class KvorumClient
                 MemberID = alarm.MemberId,
                 Alarm = (V3.AlarmType)alarm.Kind,
             };
-            await _caller.RepeatableAsync(EtcdMethods.Alarm, request, options?.Timeout, cancel).ConfigureAwait(false);
+            await _invoker.RepeatableAsync(EtcdMethods.Alarm, request, options?.Timeout, cancel).ConfigureAwait(false);
         }
 
         return alarms;
@@ -66,7 +66,7 @@ public sealed partial class KvorumClient
     public async Task<IReadOnlyList<string>> ListProblemsAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
-        var status = await _caller.ReadAsync(EtcdMethods.Status, new V3.StatusRequest(), options?.Timeout, cancel)
+        var status = await _invoker.ReadAsync(EtcdMethods.Status, new V3.StatusRequest(), options?.Timeout, cancel)
             .ConfigureAwait(false);
         return [.. status.Errors.Select(error => error.Trim())];
     }
@@ -84,7 +84,7 @@ public sealed partial class KvorumClient
         Stream output, IProgress<SnapshotProgress>? progress = null, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(output);
-        var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+        var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
         var problems = new List<string>();
         var causes = FailureCauses.None;
         for (int i = 0, renewals = 0; i < endpoints.Length; i++)
@@ -96,19 +96,19 @@ public sealed partial class KvorumClient
             try
             {
                 // Try Basic credentials first, because like the backup they need no quorum. Only etcd requires a token.
-                token = renewals == 0 && _caller.Login.Basic is { } basic
+                token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
-                    : await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                    : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
                 using var response = await endpoint.OpenAsync(EtcdMethods.Snapshot.Path, body, token, cancel)
                     .ConfigureAwait(false);
                 causes |= Endpoint.CausesOf(response);
                 var stream = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
                 var reader = new MessageReader<V3.SnapshotResponse>(response, stream, EtcdMethods.Snapshot.Parser);
                 var omitsHistory = response.Headers.Contains(KvorumMetadata.OmitsHistory);
-                return await CopyAsync(reader, output, told =>
+                return await CopyAsync(reader, output, update =>
                 {
-                    done = told.BytesDone;
-                    progress?.Report(told with { OmitsHistory = omitsHistory });
+                    done = update.BytesDone;
+                    progress?.Report(update with { OmitsHistory = omitsHistory });
                 }, cancel).ConfigureAwait(false);
             }
             catch (CopyFailedException e)
@@ -119,7 +119,7 @@ public sealed partial class KvorumClient
             catch (GrpcException e) when (AuthErrors.RefusalOf(e.Message) is { } refusal)
             {
                 renewals++;
-                if (done > 0 || !_caller.Login.TryDiscard(token, e.Message) || renewals > Login.RenewalsMax)
+                if (done > 0 || !_invoker.Login.TryDiscard(token, e.Message) || renewals > Login.RenewalsMax)
                 {
                     throw refusal;
                 }
@@ -150,22 +150,22 @@ public sealed partial class KvorumClient
 
     /// <summary>Calls the HTTP API with failover.</summary>
     internal Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel) =>
-        _caller.SendAsync(request, cancel);
+        _invoker.SendAsync(request, cancel);
 
     /// <summary>Calls the HTTP API of one node, once. The node need not be among the endpoints.</summary>
     internal Task<Attempt<RestResponse>> SendToAsync(
         Uri node, RestRequest request, TimeSpan limit, CancellationToken cancel) =>
-        _caller.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancel);
+        _invoker.Pool.At(node).SendAsync(request, PasswordFor(node), limit, cancel);
 
     /// <summary>
     /// Gets the hash of one node's keys. It uses gRPC, because the JSON gateway cannot authenticate by certificate.
     /// </summary>
     internal Task<Attempt<V3.HashKVResponse>> HashAtAsync(
-        Uri node, long revision, TimeSpan limit, CancellationToken cancel) => _caller.Pool.At(node).AskAsync(
+        Uri node, long revision, TimeSpan limit, CancellationToken cancel) => _invoker.Pool.At(node).CallUnaryAsync(
         EtcdMethods.HashKv, MessageBody.Frame(new V3.HashKVRequest { Revision = revision }), stamp: null,
         PasswordFor(node), limit, _ => { }, cancel);
 
-    private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _caller.Login.Basic;
+    private string? PasswordFor(Uri node) => _options.SafeAmong([node]) is [] ? null : _invoker.Login.Basic;
 
     private static async Task<long> CopyAsync(
         MessageReader<V3.SnapshotResponse> reader, Stream output, Action<SnapshotProgress> onProgress,

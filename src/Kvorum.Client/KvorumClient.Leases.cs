@@ -33,10 +33,10 @@ public sealed partial class KvorumClient
     public async Task<TimeSpan?> RenewLeaseAsync(
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await _caller.RepeatableAsync(
+        var response = await _invoker.RepeatableAsync(
             EtcdMethods.LeaseKeepAlive, new V3.LeaseKeepAliveRequest { ID = id }, options?.Timeout, cancel)
             .ConfigureAwait(false);
-        return answer.TTL > 0 ? TimeSpan.FromSeconds(answer.TTL) : null;
+        return response.TTL > 0 ? TimeSpan.FromSeconds(response.TTL) : null;
     }
 
     /// <summary>Revokes a lease and deletes its keys.</summary>
@@ -46,7 +46,7 @@ public sealed partial class KvorumClient
     {
         try
         {
-            await _caller.RepeatableAsync(
+            await _invoker.RepeatableAsync(
                 EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, options?.Timeout, cancel)
                 .ConfigureAwait(false);
             return true;
@@ -63,20 +63,20 @@ public sealed partial class KvorumClient
         long id, CallOptions? options = null, CancellationToken cancel = default)
     {
         var request = new V3.LeaseTimeToLiveRequest { ID = id, Keys = true };
-        var answer = await _caller.ReadAsync(EtcdMethods.LeaseTimeToLive, request, options?.Timeout, cancel)
+        var response = await _invoker.ReadAsync(EtcdMethods.LeaseTimeToLive, request, options?.Timeout, cancel)
             .ConfigureAwait(false);
-        return answer.TTL < 0 ? null : new LeaseState(
-            id, TimeSpan.FromSeconds(answer.GrantedTTL), TimeSpan.FromSeconds(answer.TTL),
-            [.. answer.Keys.Select(key => new Bytes(key.Memory))]);
+        return response.TTL < 0 ? null : new LeaseState(
+            id, TimeSpan.FromSeconds(response.GrantedTTL), TimeSpan.FromSeconds(response.TTL),
+            [.. response.Keys.Select(key => new Bytes(key.Memory))]);
     }
 
     /// <summary>Lists the ids of all leases in ascending order.</summary>
     public async Task<IReadOnlyList<long>> ListLeasesAsync(
         CallOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await _caller.ReadAsync(
+        var response = await _invoker.ReadAsync(
             EtcdMethods.LeaseLeases, new V3.LeaseLeasesRequest(), options?.Timeout, cancel).ConfigureAwait(false);
-        return [.. answer.Leases.Select(lease => lease.ID).Order()];
+        return [.. response.Leases.Select(lease => lease.ID).Order()];
     }
 
     /// <summary>Streams the changes to a range of keys. The watch connects when it is enumerated.</summary>
@@ -89,13 +89,13 @@ public sealed partial class KvorumClient
     /// </code>
     /// </example>
     public Watcher Watch(KeyRange range, WatchOptions? options = null) =>
-        new(_caller, range, options ?? new WatchOptions(), _options.PingInterval);
+        new(_invoker, range, options ?? new WatchOptions(), _options.PingInterval);
 
     /// <summary>
     /// Revokes a key's former lease if a client created it for <see cref="PutOptions.Ttl"/>. Otherwise the unused lease
     /// would occupy the cluster's memory until it expires.
     /// </summary>
-    internal async Task EndLeftLeaseAsync(Bytes key, long leaseId, CancellationToken cancel)
+    internal async Task RevokeDetachedLeaseAsync(Bytes key, long leaseId, CancellationToken cancel)
     {
         if (KeyLease.NeedsRevoke(key, leaseId))
         {
@@ -116,8 +116,9 @@ public sealed partial class KvorumClient
             try
             {
                 var method = EtcdMethods.PutFor((long)Math.Ceiling(ttl.TotalSeconds));
-                var answer = await _caller.WriteAsync(method, request, options.Timeout, cancel).ConfigureAwait(false);
-                return answer.Header.Revision;
+                var response = await _invoker.WriteAsync(method, request, options.Timeout, cancel)
+                    .ConfigureAwait(false);
+                return response.Header.Revision;
             }
             catch (KvorumRefusedException e) when (e.Causes is FailureCauses.TtlUnsupported)
             {
@@ -138,7 +139,7 @@ public sealed partial class KvorumClient
         {
             var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
             var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0; // A retry's result may lack steps.
-            await EndLeftLeaseAsync(key, left, cancel).ConfigureAwait(false);
+            await RevokeDetachedLeaseAsync(key, left, cancel).ConfigureAwait(false);
             return done.Revision;
         }
         catch (KvorumRefusedException)

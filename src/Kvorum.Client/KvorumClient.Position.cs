@@ -9,13 +9,14 @@ public sealed partial class KvorumClient
     internal async Task<(ulong Cluster, long Revision)> ReadPositionAsync(CancellationToken cancel)
     {
         var request = new V3.RangeRequest { Key = Messages.ToPb(KeyRange.All.From), CountOnly = true };
-        var answer = await _caller.ReadAsync(EtcdMethods.Range, request, timeout: null, cancel).ConfigureAwait(false);
-        return (answer.Header.ClusterId, answer.Header.Revision);
+        var response = await _invoker.ReadAsync(EtcdMethods.Range, request, timeout: null, cancel)
+            .ConfigureAwait(false);
+        return (response.Header.ClusterId, response.Header.Revision);
     }
 
     /// <summary>Reads a lease's granted TTL in seconds, even if it is overdue; 0 if the lease does not exist.</summary>
     internal async Task<long> ReadGrantedSecondsAsync(long id, CancellationToken cancel) =>
-        (await _caller.ReadAsync(
+        (await _invoker.ReadAsync(
             EtcdMethods.LeaseTimeToLive, new V3.LeaseTimeToLiveRequest { ID = id }, timeout: null, cancel)
             .ConfigureAwait(false)).GrantedTTL;
 }

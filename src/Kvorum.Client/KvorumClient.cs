@@ -24,7 +24,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     private const int ScanPageMax = 1_000;
 
     private readonly KvorumClientOptions _options;
-    private readonly Caller _caller;
+    private readonly RetryingInvoker _invoker;
     private readonly ClientLeases _leases;
 
     /// <summary>Creates a client, which connects on its first call.</summary>
@@ -48,11 +48,11 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         options = options.WithSchemes();
         options.Validate();
         _options = options;
-        _caller = new Caller(options);
-        _leases = new ClientLeases(_caller);
+        _invoker = new RetryingInvoker(options);
+        _leases = new ClientLeases(_invoker);
         ChangedValues = new ChangedValuePolicy(Logger, options.RefusesChangedValues);
-        Auth = new AuthClient(_caller);
-        Quotas = new QuotaClient(_caller, options);
+        Auth = new AuthClient(_invoker);
+        Quotas = new QuotaClient(_invoker, options);
         foreach (var note in options.Endpoints.Select(EndpointUrl.GuessedPortNote).OfType<string>())
         {
             Logger.PortGuessed(note);
@@ -70,34 +70,34 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     /// cannot be compared with later ones, and writes may be undone. Take it before the reads that you keep; after it
     /// has fired, the property returns a new token. An idle client notices at its next call.
     /// </summary>
-    public CancellationToken ClusterReplaced => _caller.History.Now.Replaced;
+    public CancellationToken ClusterReplaced => _invoker.History.Now.Replaced;
 
     /// <summary>The clock for all timeouts and delays in this library.</summary>
     internal TimeProvider Time => _options.Time;
 
     internal KvorumClientOptions Options => _options;
 
-    internal ILogger Logger => _caller.Logger;
+    internal ILogger Logger => _invoker.Logger;
 
     internal ChangedValuePolicy ChangedValues { get; }
 
-    internal bool IsClosing => _caller.Closing.IsCancellationRequested;
+    internal bool IsClosing => _invoker.Closing.IsCancellationRequested;
 
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>
     public async Task<KeyValue?> GetAsync(Bytes key, ReadOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await RangeAsync(Messages.ToPb(KeyRange.Of(Required(key)), options), options, cancel)
+        var response = await RangeAsync(Messages.ToPb(KeyRange.Of(Required(key)), options), options, cancel)
             .ConfigureAwait(false);
-        return answer.Kvs.Count > 0 ? Messages.FromPb(answer.Kvs[0]) : null;
+        return response.Kvs.Count > 0 ? Messages.FromPb(response.Kvs[0]) : null;
     }
 
     /// <summary>Reads a range of keys at one revision, as many as fit in one response.</summary>
     public async Task<KeyPage> ListAsync(
         KeyRange range, ListOptions? options = null, CancellationToken cancel = default)
     {
-        var answer = await RangeAsync(Messages.ToPb(range, options), options, cancel).ConfigureAwait(false);
-        return Messages.FromPb(answer, options?.AtRevision ?? answer.Header.Revision);
+        var response = await RangeAsync(Messages.ToPb(range, options), options, cancel).ConfigureAwait(false);
+        return Messages.FromPb(response, options?.AtRevision ?? response.Header.Revision);
     }
 
     /// <summary>
@@ -152,8 +152,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             Lease = options?.LeaseId ?? 0,
             IgnoreLease = keepsLease,
         };
-        var answer = await _caller.WriteAsync(EtcdMethods.Put, request, options?.Timeout, cancel).ConfigureAwait(false);
-        return answer.Header.Revision;
+        var response = await _invoker.WriteAsync(EtcdMethods.Put, request, options?.Timeout, cancel)
+            .ConfigureAwait(false);
+        return response.Header.Revision;
     }
 
     /// <summary>Deletes a key. Completes when a majority of the nodes has that on disk.</summary>
@@ -171,9 +172,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             Key = Messages.ToPb(Required(range.From)),
             RangeEnd = Messages.ToPb(range.End),
         };
-        var answer = await _caller.WriteAsync(EtcdMethods.DeleteRange, request, options?.Timeout, cancel)
+        var response = await _invoker.WriteAsync(EtcdMethods.DeleteRange, request, options?.Timeout, cancel)
             .ConfigureAwait(false);
-        return answer.Deleted;
+        return response.Deleted;
     }
 
     /// <summary>Runs a transaction atomically, at one revision.</summary>
@@ -181,16 +182,16 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         Transaction transaction, CallOptions? options = null, CancellationToken cancel = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        var answer = transaction.IsReadOnly
-            ? _caller.ReadAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel)
-            : _caller.WriteAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel);
-        return TransactionResult.FromPb(await answer.ConfigureAwait(false));
+        var response = transaction.IsReadOnly
+            ? _invoker.ReadAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel)
+            : _invoker.WriteAsync(EtcdMethods.Txn, transaction.Message, options?.Timeout, cancel);
+        return TransactionResult.FromPb(await response.ConfigureAwait(false));
     }
 
     /// <summary>Discards the history before a revision. Current values are kept.</summary>
     /// <exception cref="KvorumCompactedException">The revision is already compacted.</exception>
     public Task CompactAsync(long revision, CallOptions? options = null, CancellationToken cancel = default) =>
-        _caller.WriteAsync(
+        _invoker.WriteAsync(
             EtcdMethods.Compact, new V3.CompactionRequest { Revision = revision, Physical = true }, options?.Timeout,
             cancel);
 
@@ -207,7 +208,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     public void Dispose()
     {
         _leases.CloseAsync(_options.DisposalWait).Wait(_options.DisposalWait);
-        _caller.Dispose();
+        _invoker.Dispose();
     }
 
     /// <inheritdoc cref="Dispose"/>
@@ -215,15 +216,15 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     {
         await _leases.CloseAsync(_options.DisposalWait).WaitAsync(_options.DisposalWait)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _caller.Dispose();
+        _invoker.Dispose();
     }
 
     /// <summary>Runs an idempotent transaction while the client is being disposed.</summary>
     internal Task CommitWhileClosingAsync(Transaction transaction) =>
-        _caller.UntilClosedAsync(EtcdMethods.Txn, transaction.Message, _options.DisposalWait);
+        _invoker.UntilClosedAsync(EtcdMethods.Txn, transaction.Message, _options.DisposalWait);
 
-    /// <inheritdoc cref="Caller.TimedOut"/>
-    internal KvorumUnavailableException TimedOut(string message) => _caller.TimedOut(message);
+    /// <inheritdoc cref="RetryingInvoker.TimedOut"/>
+    internal KvorumUnavailableException TimedOut(string message) => _invoker.TimedOut(message);
 
     /// <summary>
     /// Reads a range in key order at one revision; only the first page has a count. The rest is streamed. A stream that
@@ -268,7 +269,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             mayStream = false;
             var request = Messages.ToPb(range, options with { Limit = options.Limit is null ? null : left });
             await foreach (var chunk in RangeStream.ReadAsync(
-                _caller, request, options.Timeout ?? _options.Timeout, options.OnData, cancel).ConfigureAwait(false))
+                _invoker, request, options.Timeout ?? _options.Timeout, options.OnData, cancel).ConfigureAwait(false))
             {
                 mayStream = true;
                 chunk.More = chunk.More || chunk.Header is null;
@@ -308,11 +309,11 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         var method = options is ListOptions { SkipsCount: true } ? EtcdMethods.UncountedRange : EtcdMethods.Range;
         try
         {
-            var answer = await _caller.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
+            var response = await _invoker.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
                 .ConfigureAwait(false);
-            if (answer.Header.Revision >= (options?.Consistency.RevisionMin ?? 0))
+            if (response.Header.Revision >= (options?.Consistency.RevisionMin ?? 0))
             {
-                return answer;
+                return response;
             }
         }
         catch (KvorumRefusedException e) when (request.Serializable && e.Reason == nameof(GrpcStatusCode.OutOfRange))
@@ -321,7 +322,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         }
 
         request.Serializable = false; // The node lags; a linearizable read sees every acknowledged revision.
-        var newest = await _caller.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
+        var newest = await _invoker.ReadAsync(method, request, options?.Timeout, cancel, options?.OnData)
             .ConfigureAwait(false);
         return newest.Header.Revision >= (options?.Consistency.RevisionMin ?? 0)
             ? newest

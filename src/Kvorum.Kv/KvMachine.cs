@@ -29,7 +29,7 @@ public sealed class KvMachine
     private readonly KvTransaction _kv;
 
     /// <summary>Persists sessions, leases and other metadata; null for an in-memory engine.</summary>
-    private readonly RecordKeeper? _records;
+    private readonly MetadataPersister? _records;
 
     /// <param name="engine">
     /// The storage engine, which no other state machine may use. If it has persisted state, the machine resumes from
@@ -44,14 +44,14 @@ public sealed class KvMachine
         _engine = engine;
         _sessions = new SessionTable(options, _holders);
         _leases = new LeaseTable(options.LeasesMax, _holders);
-        _records = engine.KeepsRecords ? new RecordKeeper(engine, _sessions, _leases, _alarms) : null;
+        _records = engine.KeepsRecords ? new MetadataPersister(engine, _sessions, _leases, _alarms) : null;
         _kv = new KvTransaction(engine, _sessions, _leases, _alarms, _records) { Auth = new(OnAuthChanged) };
         if (engine.Applied > LogIndex.Zero)
         {
-            LoadKept();
+            LoadPersisted();
         }
 
-        _records?.Follow();
+        _records?.StartTracking();
     }
 
     public IEngine Engine => _engine;
@@ -135,7 +135,7 @@ public sealed class KvMachine
     public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
     /// <summary>Whether the result of a session's command is recorded. Use it only on the applying thread.</summary>
-    public bool HasApplied(SessionStamp stamp) => _sessions.AnswerOf(stamp.Client, stamp.Sequence) is not null;
+    public bool HasApplied(SessionStamp stamp) => _sessions.ResponseOf(stamp.Client, stamp.Sequence) is not null;
 
     /// <summary>
     /// Whether a stamp opens a new session or exceeds its session's highest sequence number. Use it only on the
@@ -157,7 +157,7 @@ public sealed class KvMachine
     public void FollowLeases(Action<LeaseChange> changed)
     {
         _kv.LeaseChanged = changed;
-        TellLeases();
+        ReportLeases();
     }
 
     /// <summary>
@@ -240,7 +240,7 @@ public sealed class KvMachine
                 break;
             case EntryKind.Command:
                 result = ApplyCommand(entry.Payload, entry.Index);
-                _kv.EndLeftLeases();
+                _kv.RevokeDetachedLeases();
                 break;
             default:
                 throw new InvariantException("An entry's kind is known to every replica that applies it.");
@@ -310,7 +310,7 @@ public sealed class KvMachine
         _kv.Auth.Load(reader.Auth);
         _kv.Migration = reader.Migration;
         _engine.Publish(header.Applied, header.Revision);
-        TellLeases();
+        ReportLeases();
     }
 
     /// <summary>Replaces all state by the files that an <see cref="IFileEngine"/> has received.</summary>
@@ -321,9 +321,9 @@ public sealed class KvMachine
         return ((IFileEngine)_engine).TrySwitchToFiles(() =>
         {
             ClearTables();
-            LoadKept();
+            LoadPersisted();
             _engine.UseClusterVersion(ClusterVersion);
-            TellLeases();
+            ReportLeases();
         });
     }
 
@@ -332,7 +332,7 @@ public sealed class KvMachine
     /// </summary>
     /// <exception cref="EngineCorruptException">A record is malformed.</exception>
     public static (EntryId Entry, ReadOnlyMemory<byte> Members) KeptBy(IEngine engine) =>
-        (RecordKeeper.ReadState(engine).Last, RecordKeeper.ReadMembers(engine));
+        (MetadataPersister.ReadState(engine).Last, MetadataPersister.ReadMembers(engine));
 
     private void ClearTables()
     {
@@ -343,7 +343,7 @@ public sealed class KvMachine
         _records?.Clear();
     }
 
-    private void LoadKept()
+    private void LoadPersisted()
     {
         var records = _records ?? throw new InvariantException("A persistent engine also persists records.");
         _kv.Reset(_engine.Applied, _engine.Revision, _engine.CompactedRevision, records.Load());
@@ -354,7 +354,7 @@ public sealed class KvMachine
         Applied = _engine.Applied;
     }
 
-    private void TellLeases()
+    private void ReportLeases()
     {
         _kv.LeaseChanged?.Invoke(default);
         foreach (var lease in _leases.All)
@@ -402,8 +402,8 @@ public sealed class KvMachine
             if (envelope.Session is { } refused)
             {
                 // The lookup also marks an existing session as used, so it runs at every cluster version.
-                var lookup = _kv.FindAnswer(refused, 0, index, out _);
-                if (lookup is SessionAnswer.Run && opensForRefused)
+                var lookup = _kv.FindResponse(refused, 0, index, out _);
+                if (lookup is SessionLookup.Run && opensForRefused)
                 {
                     _kv.OpenSession(refused, index);
                 }
@@ -418,7 +418,7 @@ public sealed class KvMachine
         }
 
         var fingerprint = envelope.Fingerprint(input.Rest);
-        if (_kv.FindAnswer(stamp, fingerprint, index, out var result) == SessionAnswer.Answered)
+        if (_kv.FindResponse(stamp, fingerprint, index, out var result) == SessionLookup.Decided)
         {
             if (user is not null && envelope.IsBlindPut && result != new CommandResult(result.Status, result.Revision))
             {
@@ -443,7 +443,7 @@ public sealed class KvMachine
                 _kv.OpenSession(stamp, index);
                 break;
             default:
-                _kv.RecordAnswer(stamp, fingerprint, index, result);
+                _kv.RecordResponse(stamp, fingerprint, index, result);
                 break;
         }
 
@@ -459,7 +459,7 @@ public sealed class KvMachine
     private bool MayBeOfFormerUser(
         SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)
     {
-        var recordedAt = _sessions.AnswerOf(stamp.Client, stamp.Sequence)?.AuthRevision ?? 0;
+        var recordedAt = _sessions.ResponseOf(stamp.Client, stamp.Sequence)?.AuthRevision ?? 0;
         var createdAt = _kv.Auth.CreatedAt(user.Name);
         return recordedAt != 0 || createdAt != 0
             ? recordedAt < (uint)createdAt
@@ -470,7 +470,7 @@ public sealed class KvMachine
     private CommandResult Run(in CommandEnvelope envelope, ref ByteReader input)
     {
         var isMigrating = _kv.Migration is { RefusesWrites: true };
-        if (envelope.Kind == CommandKind.Put && _alarms.IsQuiet && !isMigrating)
+        if (envelope.Kind == CommandKind.Put && _alarms.IsEmpty && !isMigrating)
         {
             return Put.ApplyEncoded(_kv, ref input, envelope.BodyFlags);
         }

@@ -61,7 +61,7 @@ internal sealed partial class KvTransaction
             return RefusalOf(new QuotaExcess(QuotaResource.Leases, user, leases.HeldBy(user), max));
         }
 
-        return HasRoomForLeases(count) && (user is null || leases.Admits(count - replaced, user))
+        return HasCapacityForLeases(count) && (user is null || leases.Admits(count - replaced, user))
             ? null
             : new CommandResult(CommandStatus.TooManyLeases, Revision);
     }

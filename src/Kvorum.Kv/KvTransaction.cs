@@ -7,7 +7,7 @@ namespace Kvorum.Kv;
 /// One instance is reused for all commands.
 /// </summary>
 internal sealed partial class KvTransaction(
-    IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms, RecordKeeper? records)
+    IEngine engine, SessionTable sessions, LeaseTable leases, AlarmTable alarms, MetadataPersister? records)
     : KvState
 {
     /// <summary>The number of keys that a range delete collects and deletes per batch.</summary>
@@ -19,7 +19,7 @@ internal sealed partial class KvTransaction(
     /// Per-key TTL leases whose keys were detached. They are revoked only after the command, because a later operation
     /// of the same transaction may still use one.
     /// </summary>
-    private readonly Queue<long> _left = new();
+    private readonly Queue<long> _detachedLeases = new();
 
     /// <summary>Revision before the command that is running.</summary>
     private long _before = engine.Revision;
@@ -137,7 +137,7 @@ internal sealed partial class KvTransaction(
         Count(key, isUpdate ? previous.ValueLength : null, delta.ListLength);
         if (ClusterVersion < Kv.ClusterVersion.IncrementalAppend)
         {
-            Put(key, WholeList(previous, delta), before.Lease, isUpdate, before);
+            Put(key, AssembleList(previous, delta), before.Lease, isUpdate, before);
             return;
         }
 
@@ -148,7 +148,7 @@ internal sealed partial class KvTransaction(
         }
         else
         {
-            engine.Put(key, WholeList(previous, delta), header);
+            engine.Put(key, AssembleList(previous, delta), header);
         }
 
         if (Written is { } written && engine.TryGetNewest(key, out var row))
@@ -194,7 +194,7 @@ internal sealed partial class KvTransaction(
             }
 
             deleted += visitor.Keys.Count;
-            next = visitor.Keys.Count > 0 ? Behind(visitor.Keys[^1], range) : range;
+            next = visitor.Keys.Count > 0 ? RangeAfter(visitor.Keys[^1], range) : range;
         }
         while (visitor.Keys.Count == DeletedKeysBatchMax);
 
@@ -210,7 +210,7 @@ internal sealed partial class KvTransaction(
         }
         else
         {
-            alarms.Lift(alarm);
+            alarms.Disarm(alarm);
         }
 
         _hash.Add(alarm.Node, ((ulong)CommandKind.SetAlarm << 8) | ((ulong)alarm.Kind << 1) | (isRaised ? 1u : 0u));
@@ -274,7 +274,7 @@ internal sealed partial class KvTransaction(
 
     public Lease? FindLease(long id) => leases.Find(id);
 
-    public bool HasRoomForLeases(int count) => count <= leases.Room;
+    public bool HasCapacityForLeases(int count) => count <= leases.RemainingCapacity;
 
     /// <summary>Renews a lease with a new TTL, or grants it if it does not exist.</summary>
     public void Regrant(long id, long ttlSeconds)
@@ -308,9 +308,9 @@ internal sealed partial class KvTransaction(
     }
 
     /// <summary>Revokes the per-key TTL leases that the finished command has left without keys.</summary>
-    public void EndLeftLeases()
+    public void RevokeDetachedLeases()
     {
-        while (_left.TryDequeue(out var id))
+        while (_detachedLeases.TryDequeue(out var id))
         {
             if (FindLease(id) is { Keys.Count: 0 } unused)
             {
@@ -320,7 +320,7 @@ internal sealed partial class KvTransaction(
     }
 
     /// <summary>Records a checkpoint of a lease's remaining TTL.</summary>
-    public void Shorten(Lease lease, long seconds)
+    public void CheckpointLease(Lease lease, long seconds)
     {
         lease.SecondsLeft = seconds;
         leases.Touch(lease);
@@ -362,10 +362,11 @@ internal sealed partial class KvTransaction(
 
     public long ExpireSessions(ulong lastUsedBefore, bool isFair) => sessions.Expire(lastUsedBefore, isFair, ref _hash);
 
-    public SessionAnswer FindAnswer(SessionStamp stamp, ulong fingerprint, LogIndex index, out CommandResult result) =>
+    public SessionLookup FindResponse(
+        SessionStamp stamp, ulong fingerprint, LogIndex index, out CommandResult result) =>
         sessions.Find(stamp, fingerprint, index, ref _hash, out result);
 
-    public void RecordAnswer(SessionStamp stamp, ulong fingerprint, LogIndex index, in CommandResult result) =>
+    public void RecordResponse(SessionStamp stamp, ulong fingerprint, LogIndex index, in CommandResult result) =>
         sessions.Record(stamp, Owner, fingerprint, index, result, ref _hash, Auth.State.Revision);
 
     public void OpenSession(SessionStamp stamp, LogIndex index) => sessions.Open(stamp, Owner, index, ref _hash);
@@ -433,7 +434,7 @@ internal sealed partial class KvTransaction(
         return new RowHeader(new Revision(main, _writes), create, version, lease, false);
     }
 
-    private ReadOnlySpan<byte> WholeList(in Row previous, ListDelta delta)
+    private ReadOnlySpan<byte> AssembleList(in Row previous, ListDelta delta)
     {
         _list.Set(previous);
         return _list.Apply(delta);
@@ -454,7 +455,7 @@ internal sealed partial class KvTransaction(
         leases.Detach(lease, key);
         if (ClusterVersion >= Kv.ClusterVersion.Unattended && OwnLease.IsOf(key, lease))
         {
-            _left.Enqueue(lease);
+            _detachedLeases.Enqueue(lease);
         }
     }
 
@@ -479,7 +480,7 @@ internal sealed partial class KvTransaction(
     /// <summary>
     /// The part of a range after a key. A key's immediate successor is that key followed by a zero byte.
     /// </summary>
-    private static KeyRange Behind(byte[] key, KeyRange range)
+    private static KeyRange RangeAfter(byte[] key, KeyRange range)
     {
         byte[] start = [.. key, 0];
         return range.IsUnbounded ? KeyRange.From(start) : KeyRange.Between(start, range.End);

@@ -5,14 +5,14 @@ namespace Kvorum.Node;
 /// <summary>Relays lease renewals from a lagging or impaired follower to the leader, and serves them there.</summary>
 public sealed partial class KvorumNode
 {
-    private readonly ImpairmentJudge _judge;
+    private readonly ImpairmentDetector _detector;
     private readonly RenewalRelay _relay;
 
     private bool CanRelay => _recovery.Machine.ClusterVersion >= ClusterVersion.Unattended;
 
     private Task<CommandResult>? TryRelay(Command command, TimeSpan timeout, CancellationToken cancel)
     {
-        if (!_judge.IsLagging || command is not LeaseRenew renewal || !CanRelay)
+        if (!_detector.IsLagging || command is not LeaseRenew renewal || !CanRelay)
         {
             return null;
         }
@@ -32,8 +32,8 @@ public sealed partial class KvorumNode
         }
 
         // No response is sent on failure. The follower retries until its caller's deadline.
-        var timeout = TimeSpan.FromTicks(_options.TickInterval.Ticks * _judge.LimitTicks);
-        var applied = _board.Current.Role is NodeRole.Leader ? TrySubmit(renewal, timeout) : null;
+        var timeout = TimeSpan.FromTicks(_options.TickInterval.Ticks * _detector.LimitTicks);
+        var applied = _status.Current.Role is NodeRole.Leader ? TrySubmit(renewal, timeout) : null;
         _ = applied?.ContinueWith(
             done => _transport.Send(peer, new RenewalFrame(frame.RequestId, null, done.Result).Encode()),
             CancellationToken.None,

@@ -34,7 +34,7 @@ public sealed partial class KvorumNode
             await WaitUntilCurrentAsync(timeout, cancel).ConfigureAwait(false);
         }
 
-        using var view = OpenSoundView();
+        using var view = OpenCheckedView();
         return txn.Execute(view, _readable.ResponseBytesMax);
     }
 
@@ -67,7 +67,7 @@ public sealed partial class KvorumNode
     public Task<HashResult> HashAsync(HashQuery query, CancellationToken cancel)
     {
         cancel.ThrowIfCancellationRequested();
-        using var view = _readable.TryOpenView() ?? throw new NodeStoppedException(Asked);
+        using var view = _readable.TryOpenView() ?? throw new NodeStoppedException(StopRequested);
         return Task.FromResult(query.Execute(view, cancel));
     }
 
@@ -84,7 +84,7 @@ public sealed partial class KvorumNode
             throw new NoLeaderException(); // A backup of this state could lack keys, or the rules that protect them.
         }
 
-        var pending = new ApplierQuestion<NodeCapture>(
+        var pending = new ApplierQuery<NodeCapture>(
             machine => new NodeCapture(running.Applier.LastTerm, machine.Capture()));
         running.Applier.Ask(pending);
         _applierWorker.Wake();
@@ -124,7 +124,7 @@ public sealed partial class KvorumNode
         return result.Rows.Count > 0 ? result.Rows[0] : null;
     }
 
-    public IEngineView OpenView() => OpenSoundView();
+    public IEngineView OpenView() => OpenCheckedView();
 
     public long LeaseSecondsLeft(long id) => _leases.SecondsLeft(id);
 
@@ -141,21 +141,21 @@ public sealed partial class KvorumNode
         ReadAsync(PendingRead.Confirmation(DeadlineTick(timeout)), cancel);
 
     /// <summary>Opens a view of the state, or throws if the CORRUPT alarm is raised.</summary>
-    private IEngineView OpenSoundView()
+    private IEngineView OpenCheckedView()
     {
         if (_readable.IsCorrupt())
         {
             throw new ClusterCorruptException();
         }
 
-        return _readable.TryOpenView() ?? throw new NodeStoppedException(Asked);
+        return _readable.TryOpenView() ?? throw new NodeStoppedException(StopRequested);
     }
 
     /// <summary>Runs a query of the state machine on the applier's thread, which owns it.</summary>
     internal Task<T> AskApplierAsync<T>(Func<KvMachine, T> question, CancellationToken cancel) =>
-        AskApplierAsync(new ApplierQuestion<T>(question), cancel);
+        AskApplierAsync(new ApplierQuery<T>(question), cancel);
 
-    private Task<T> AskApplierAsync<T>(ApplierQuestion<T> pending, CancellationToken cancel)
+    private Task<T> AskApplierAsync<T>(ApplierQuery<T> pending, CancellationToken cancel)
     {
         if (_running is not { } running)
         {
@@ -169,7 +169,7 @@ public sealed partial class KvorumNode
 
     private Task<RangeResult> ReadAsync(PendingRead pending, CancellationToken cancel)
     {
-        if (_judge.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Replica.Now ?? 0)) is { } refusal)
+        if (_detector.Refusal(isWrite: false, pending.DeadlineTick - (_running?.Replica.Now ?? 0)) is { } refusal)
         {
             return Task.FromException<RangeResult>(refusal);
         }

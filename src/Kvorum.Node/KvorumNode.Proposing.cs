@@ -7,7 +7,7 @@ public sealed partial class KvorumNode
 {
     internal Admission Admission { get; }
 
-    internal SharedMemory SharedMemory { get; }
+    internal MemoryArbiter MemoryArbiter { get; }
 
     /// <summary>Does nothing: no limit depends on which users are active.</summary>
     [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
@@ -46,7 +46,7 @@ public sealed partial class KvorumNode
 
         // Renewals are exempt: once in the log, they extend the lease even if this node cannot report the result.
         if (command is not LeaseRenew
-            && _judge.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
+            && _detector.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {
             return Task.FromException<CommandResult>(refusal);
         }
@@ -88,7 +88,7 @@ public sealed partial class KvorumNode
     {
         var pending = _proposals.Submit(
             command, DeadlineTick(timeout), _time.GetTimestamp(), MayRereadRows(command), timeline);
-        if (command is LeaseRenew renewal && CanRelay && _board.Current.Role is not NodeRole.Leader)
+        if (command is LeaseRenew renewal && CanRelay && _status.Current.Role is not NodeRole.Leader)
         {
             pending.IsRelayed = _relay.TryAdd(renewal, pending, isProposed: true);
         }

@@ -29,7 +29,7 @@ public sealed partial class KvorumNode
     internal RangeResult ReadLocally(RangeQuery query)
     {
         _readable.ThrowIfLoading();
-        using var view = OpenSoundView();
+        using var view = OpenCheckedView();
         return query.Execute(view, _readable.ResponseBytesMax);
     }
 }

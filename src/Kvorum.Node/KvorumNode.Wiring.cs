@@ -18,10 +18,10 @@ public sealed partial class KvorumNode
     /// </exception>
     public static KvorumNode Open(NodeOptions options, ITransport transport, TimeProvider time, ILoggerFactory loggers)
     {
-        Span<byte> chance = stackalloc byte[16];
-        RandomNumberGenerator.Fill(chance);
-        var seed = BitConverter.ToUInt64(chance);
-        var incarnation = BitConverter.ToUInt64(chance[8..]) | 1;
+        Span<byte> random = stackalloc byte[16];
+        RandomNumberGenerator.Fill(random);
+        var seed = BitConverter.ToUInt64(random);
+        var incarnation = BitConverter.ToUInt64(random[8..]) | 1;
 #pragma warning disable RS0030 // This overload is the live one: the process is real.
         options = options with { OwnerNote = $"pid {Environment.ProcessId}" };
 #pragma warning restore RS0030
@@ -49,7 +49,7 @@ public sealed partial class KvorumNode
         catch
         {
             // The next start must find neither a running worker nor a held directory.
-            node._inbox.Close(Asked);
+            node._inbox.Close(StopRequested);
             node.Close();
             throw;
         }
@@ -75,7 +75,7 @@ public sealed partial class KvorumNode
             ResponseBytesMax = options.Memory.ResponseBytes,
         };
         _auth = new AuthProgress(recovery.Machine);
-        SharedMemory = new SharedMemory(options, recovery.Machine);
+        MemoryArbiter = new MemoryArbiter(options, recovery.Machine);
         recovery.Machine.ResultBytesMax = options.Memory.ResultBytes;
         _raftOptions = options.ToRaft(NodeRecovery.Group, seed);
         _proposals = new Proposals(
@@ -83,25 +83,25 @@ public sealed partial class KvorumNode
             Math.Min(options.InboxBytesMax, options.Memory.ProposalBytes), _raftOptions.ProposalsMax,
             options.Memory.BatchBytes, seed >> 1, options.HeartbeatTicks);
         _relay = new RenewalRelay(transport, NewCompletions(), options, seed >> 1);
-        _reads = new ReadDesk(_pendingReads, NewCompletions(), Metrics, seed >> 1);
-        _room = LogRoom.Of(options);
-        _syncs = new SyncClock(time);
+        _reads = new ReadCoordinator(_pendingReads, NewCompletions(), Metrics, seed >> 1);
+        _space = LogSpace.Of(options);
+        _syncs = new SyncLatencyTracker(time);
         _clock = new TickClock(time, options.TickInterval);
         var names = new NodeNames(options.Node, options.Name, options.Initial);
-        _ledger = new PeerLedger(recovery.Directory, newIncarnation, names, logger, Post)
+        _ledger = new PeerIncarnationStore(recovery.Directory, newIncarnation, names, logger, Post)
         {
             Reason = recovery.NoVoteReason,
             Awaited = recovery.Awaited,
             Found = recovery.Found,
         };
         _refusals = new RefusalLog(time, names, logger);
-        _admin = new AdminDesk(executor, names, seed >> 1);
+        _admin = new AdminCoordinator(executor, names, seed >> 1);
         _fence = new VersionFence(options, recovery, transport, logger);
-        _judge = new ImpairmentJudge(options, logger);
-        _fitness = new FitnessBook(time, options);
-        _board = new StatusBoard(options, _ledger, _fence, _fitness, recovery, _room, _judge, SharedMemory);
+        _detector = new ImpairmentDetector(options, logger);
+        _fitness = new PeerFitnessTable(time, options);
+        _status = new StatusPublisher(options, _ledger, _fence, _fitness, recovery, _space, _detector, MemoryArbiter);
         Admission = new Admission(
-            options, new ProposalGate(recovery.Machine, _readable, options), executor, time, _board, Metrics,
+            options, new ProposalGate(recovery.Machine, _readable, options), executor, time, _status, Metrics,
             DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
@@ -119,7 +119,7 @@ public sealed partial class KvorumNode
         };
         _watchWorker = executor.Attach($"{options.Name} watch", Guarded(_watches.Turn));
         recovery.Machine.Engine.TellOfDamage(Fail);
-        _leases = new LeaseClock(_ticksPerSecond, options.ElectionTicks, () => _clock.Elapsed);
+        _leases = new LeaseExpiryTracker(_ticksPerSecond, options.ElectionTicks, () => _clock.Elapsed);
         _checkpoints = new LeaseCheckpoints(
             _ticksPerSecond, Math.Max(1, options.LeaseCheckpointInterval.Ticks / options.TickInterval.Ticks), _leases);
         FollowLeases();
@@ -139,11 +139,11 @@ public sealed partial class KvorumNode
         else
         {
             _auth.Inspect(_recovery.Broken, isIncomplete: !_recovery.Directory.Identity.MayVote);
-            _mending = new Mending(
+            _repair = new PeerLogRepair(
                 _recovery, _options, _inbox, _transport, _ledger, _proposals, _reads, _admin, _clock, _logger);
-            _mending.MeetPeers();
-            _board.UpdateMending(_mending.Reason, _ledger.Found);
-            _events?.Mending(_mending.Reason, _ledger.Found);
+            _repair.PublishPeers();
+            _status.UpdateMending(_repair.Reason, _ledger.Found);
+            _events?.Mending(_repair.Reason, _ledger.Found);
         }
 
         _isStarted = true;
@@ -157,7 +157,7 @@ public sealed partial class KvorumNode
         var appliedFile = new AppliedFile(_recovery.Disk, _recovery.Directory.Path);
         var shown = appliedFile.Load(_recovery.State);
         var state = _recovery.State with { Committed = shown?.Index ?? default };
-        var (machine, now) = (_recovery.Machine, _mending?.Now ?? 0);
+        var (machine, now) = (_recovery.Machine, _repair?.Now ?? 0);
         var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));
@@ -177,7 +177,7 @@ public sealed partial class KvorumNode
             Entries = (long)(raft.LastEntry.Index.Value - (state.Snapshot?.LastIncluded.Index.Value ?? 0)),
         };
         var writer = new LogWriter(
-            NodeRecovery.Group, _recovery.Wal, _room, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,
+            NodeRecovery.Group, _recovery.Wal, _space, _syncs, new Outbox(_transport, _fence.Withholds), _time, Metrics,
             Report, PrepareSegment)
         {
             Logger = _logger,
@@ -187,15 +187,16 @@ public sealed partial class KvorumNode
         Marks.ExpectLate(raft.LastEntry.Index.Value);
         applier.Mark(bytes: 0);
         var snapshots = new SnapshotWorker(
-            NodeRecovery.Group, _recovery, new SnapshotPace(_time, _options.SnapshotBytesPerSecond), _room, Metrics,
-            Post, Install, compactor, _time, _logger)
+            NodeRecovery.Group, _recovery, new SnapshotThrottle(_time, _options.SnapshotBytesPerSecond), _space,
+            Metrics, Post, Install, compactor, _time, _logger)
         {
             KeptBodyBytesMax = _options.WalSegmentBytes,
             Sender = new FileSender(_recovery, _options, _fence.FileFormatOf, _logger),
         };
         snapshots.Start();
-        var cuts = new DelayedCuts(_options.LogCutDelay.Ticks / _options.TickInterval.Ticks);
-        var log = new ReplicaLog(writer, _writerWorker, snapshots, _snapshotWorker, compactor, _room, _syncs, cuts);
+        var truncations = new DelayedTruncations(_options.LogCutDelay.Ticks / _options.TickInterval.Ticks);
+        var log = new ReplicaLog(
+            writer, _writerWorker, snapshots, _snapshotWorker, compactor, _space, _syncs, truncations);
         var replica = NewReplica(raft, log, applier, now);
         snapshots.RequestSnapshot = replica.RequestSnapshot;
         snapshots.CaptureReleased = () =>
@@ -211,7 +212,7 @@ public sealed partial class KvorumNode
         _options.Observer?.Started(raft, _recovery.Machine, state);
         _events?.Started(raft);
         _running = new Running(replica, raft, log, applier);
-        _mending = null;
+        _repair = null;
         PrepareSegment();
         replica.Publish();
     }
@@ -233,15 +234,15 @@ public sealed partial class KvorumNode
     };
 
     private Replica NewReplica(RaftNode raft, ReplicaLog log, Applier applier, long now) => new(
-        _options, raft, _time, _clock, now, _mending?.MetAs ?? _ledger.Identity.Incarnation, log,
-        new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints, SharedMemory),
+        _options, raft, _time, _clock, now, _repair?.AnnouncedIncarnation ?? _ledger.Identity.Incarnation, log,
+        new ReplicaState(_recovery.Machine, applier, _applierWorker, _leases, _checkpoints, MemoryArbiter),
         new ReplicaRequests(_inbox, _proposals, Admission.Gate, _reads, _admin, _relay),
         new ReplicaPeers(_transport, _ledger, _fitness, _fence),
-        new ReplicaDiagnostics(_logger, Metrics, _board, _judge, _recorder, _events));
+        new ReplicaDiagnostics(_logger, Metrics, _status, _detector, _recorder, _events));
 
-    private Completions NewCompletions() => new(_executor, _readable, _time, Metrics);
+    private CompletionBatcher NewCompletions() => new(_executor, _readable, _time, Metrics);
 
-    private PeerGate NewGate() => new(HelloTo, hello => Judge(hello), OnConnection, OnFrame, _inbox.AddProgress)
+    private PeerGate NewGate() => new(HelloTo, hello => ValidateHello(hello), OnConnection, OnFrame, _inbox.AddProgress)
     {
         Incarnations = () => HelloRule.IncarnationsIn(_ledger.Identity),
         IsForeign = (hello, incarnations) => _ledger.IsForeign(hello, incarnations),

@@ -8,12 +8,12 @@ namespace Kvorum.Node;
 /// <remarks>
 /// The main workers are the replica (consensus), the log writer (durability), the applier (state machine) and the
 /// snapshot worker (slow file I/O). They communicate through queues and never wait for one another. During a log
-/// repair, <see cref="Mending"/> runs instead of the replica.
+/// repair, <see cref="PeerLogRepair"/> runs instead of the replica.
 /// </remarks>
 public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 {
-    private const string Asked = "it was asked to stop";
-    private const string ByItself = "the node failed";
+    private const string StopRequested = "it was asked to stop";
+    private const string NodeFailed = "the node failed";
 
     private readonly NodeOptions _options;
     private readonly ITransport _transport;
@@ -23,15 +23,15 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly ReplicaInbox _inbox;
     private readonly PendingReads _pendingReads = new();
     private readonly Proposals _proposals;
-    private readonly ReadDesk _reads;
-    private readonly LogRoom _room;
-    private readonly SyncClock _syncs;
+    private readonly ReadCoordinator _reads;
+    private readonly LogSpace _space;
+    private readonly SyncLatencyTracker _syncs;
     private readonly FlightRecorder _recorder = new();
     private readonly ReplicaRecorder? _events;
-    private readonly PeerLedger _ledger;
-    private readonly FitnessBook _fitness;
+    private readonly PeerIncarnationStore _ledger;
+    private readonly PeerFitnessTable _fitness;
     private readonly RefusalLog _refusals;
-    private readonly AdminDesk _admin;
+    private readonly AdminCoordinator _admin;
     private readonly IWorker _replicaWorker;
     private readonly IWorker _writerWorker;
     private readonly IWorker _applierWorker;
@@ -39,8 +39,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly TickClock _clock;
     private readonly RaftOptions _raftOptions;
-    private readonly StatusBoard _board;
-    private readonly LeaseClock _leases;
+    private readonly StatusPublisher _status;
+    private readonly LeaseExpiryTracker _leases;
     private readonly LeaseCheckpoints _checkpoints;
     private readonly WatchHub _watches;
     private readonly IWorker _watchWorker;
@@ -49,7 +49,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly long _ticksPerSecond;
     private volatile bool _isStarted;
-    private volatile Mending? _mending;
+    private volatile PeerLogRepair? _repair;
     private volatile Running? _running;
     private Exception? _failure;
     private int _isStopping;
@@ -61,7 +61,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         get
         {
             // The applier raises the version, up to a tick before the replica publishes it.
-            var status = _board.Current;
+            var status = _status.Current;
             var version = _recovery.Machine.ClusterVersion;
             return version > status.ClusterVersion
                 ? status with { ClusterVersion = version, RequiredVersion = _fence.Own.Required }
@@ -77,7 +77,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     /// </summary>
     public Task Stopped => _stopped.Task;
 
-    internal SyncClock Syncs => _syncs;
+    internal SyncLatencyTracker Syncs => _syncs;
 
     public Task<RangeResult> ReadAsync(RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
@@ -140,12 +140,12 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             Log.StopsAsAsked(_logger);
             if (Volatile.Read(ref _failure) is null)
             {
-                await HandOverAsync(handOverMax).ConfigureAwait(false);
+                await TransferBeforeStopAsync(handOverMax).ConfigureAwait(false);
             }
         }
         finally
         {
-            _inbox.Close(Asked);
+            _inbox.Close(StopRequested);
             try
             {
                 await _transport.StopAsync().ConfigureAwait(false);
@@ -161,11 +161,11 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     /// <summary>Completes at the first published status that meets the condition, however briefly.</summary>
     /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
-    public Task WaitForAsync(Func<NodeStatus, bool> condition) => _board.WaitForAsync(condition);
+    public Task WaitForAsync(Func<NodeStatus, bool> condition) => _status.WaitForAsync(condition);
 
     internal PeerHello HelloTo(ulong peer) => _ledger.HelloTo(peer) with { Versions = Versions };
 
-    internal string? Judge(in PeerHello hello)
+    internal string? ValidateHello(in PeerHello hello)
     {
         try
         {
@@ -187,7 +187,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     internal void OnConnection(ulong peer, bool isUp)
     {
-        _board.OnConnection(peer, isUp);
+        _status.OnConnection(peer, isUp);
         if (!isUp)
         {
             _fitness.OnLost(peer);
@@ -268,24 +268,24 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
 
         TurnFence();
-        if (_mending is { } mending)
+        if (_repair is { } repair)
         {
-            TurnMending(mending);
+            TurnRepair(repair);
         }
         else if (_running is { } running && (running.Replica.Turn() || _admin.HasSettled))
         {
             running.Replica.Publish();
         }
 
-        _admin.Answer();
-        Admission.OnTurn(_running?.Replica.Now ?? _mending?.Now ?? 0);
+        _admin.DeliverResults();
+        Admission.OnTurn(_running?.Replica.Now ?? _repair?.Now ?? 0);
     }
 
-    private void TurnMending(Mending mending)
+    private void TurnRepair(PeerLogRepair repair)
     {
-        if (!mending.Turn())
+        if (!repair.Turn())
         {
-            _board.UpdateMending(mending.Reason, _ledger.Found);
+            _status.UpdateMending(repair.Reason, _ledger.Found);
             return;
         }
 
@@ -301,16 +301,16 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     }
 
-    private Task<MemberChangePlan> Ask(PendingAdmin wish, CancellationToken cancel)
+    private Task<MemberChangePlan> Ask(PendingAdmin request, CancellationToken cancel)
     {
-        _inbox.Add(wish);
+        _inbox.Add(request);
         _replicaWorker.Wake();
-        return cancel.CanBeCanceled ? Cancellable(wish, cancel) : wish.Task;
+        return cancel.CanBeCanceled ? Cancellable(request, cancel) : request.Task;
     }
 
     private long DeadlineTick(TimeSpan timeout)
     {
-        var now = _running?.Replica.Now ?? _mending?.Now ?? 0;
+        var now = _running?.Replica.Now ?? _repair?.Now ?? 0;
         return now + _clock.Due + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
     }
 
@@ -321,7 +321,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         return await pending.Task.ConfigureAwait(false);
     }
 
-    private async Task HandOverAsync(TimeSpan max)
+    private async Task TransferBeforeStopAsync(TimeSpan max)
     {
         if (max <= TimeSpan.Zero || Status is not { Role: NodeRole.Leader, Members.Count: > 1 })
         {
@@ -332,7 +332,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         Post(new TransferLeadership());
         try
         {
-            await _board.WaitForAsync(status => status.Role is not NodeRole.Leader && !IsElecting(status))
+            await _status.WaitForAsync(status => status.Role is not NodeRole.Leader && !IsElecting(status))
                 .WaitAsync(max).ConfigureAwait(false);
         }
         catch (TimeoutException)
@@ -380,7 +380,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         finally
         {
             _inbox.Close(error.Message);
-            _board.Stop(error.Message);
+            _status.Stop(error.Message);
             SaveFlight(file);
             _executor.Queue(new AfterFailure(this));
             _events?.Stopped(error.Message);
@@ -413,7 +413,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _applierWorker.Stop();
         _watchWorker.Stop();
         _snapshotWorker.Stop();
-        FailWaiters(_failure is null ? Asked : ByItself);
+        FailWaiters(_failure is null ? StopRequested : NodeFailed);
         _readable.Close();
         _running?.Log.Snapshots.Close();
         try
@@ -433,7 +433,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
         finally
         {
-            _board.Stop(_failure?.Message);
+            _status.Stop(_failure?.Message);
             _events?.Stopped(_failure?.Message);
             EndStopped();
         }
@@ -468,7 +468,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             _proposals.FailAll(reason);
             _relay.FailAll(reason);
             _reads.FailAll(stopped);
-            _running?.Applier.FailQuestions(stopped);
+            _running?.Applier.FailQueries(stopped);
             _admin.FailAll(reason);
             _running?.Log.Compactor.Stop(stopped);
         }
@@ -490,7 +490,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
             // Use a generic message, since clients may see it. The real reason can contain paths, and is logged and in
             // the status.
-            node.FailWaiters(ByItself);
+            node.FailWaiters(NodeFailed);
             node.EndStopped();
         }
     }

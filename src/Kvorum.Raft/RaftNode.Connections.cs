@@ -7,14 +7,14 @@ namespace Kvorum.Raft;
 public sealed partial class RaftNode
 {
     /// <summary>The most campaigns in one fast election, after which the normal election timeout applies.</summary>
-    internal const int HurriedAttemptsMax = 10;
+    internal const int FastElectionAttemptsMax = 10;
 
     /// <summary>
     /// The leader whose lost connection triggered the current fast election; null if there is no fast election.
     /// </summary>
-    private NodeId? _hurriedFrom;
-    private int _hurriedTicks;
-    private int _hurriedAttempts;
+    private NodeId? _lostLeader;
+    private int _fastElectionTicks;
+    private int _fastAttempts;
 
     /// <summary>The tick at which this replica became a pre-candidate.</summary>
     private ulong _preVoteStartedAt;
@@ -28,26 +28,26 @@ public sealed partial class RaftNode
             : 0;
 
     /// <summary>Schedules a retry of the fast election, with jitter, unless its attempts are used up.</summary>
-    private void HurryAgainIn(int ticks)
+    private void RetryFastElectionIn(int ticks)
     {
-        if (_hurriedFrom is null)
+        if (_lostLeader is null)
         {
             return;
         }
 
-        _hurriedTicks = 0;
-        _hurriedAttempts++;
-        if (_hurriedAttempts < HurriedAttemptsMax)
+        _fastElectionTicks = 0;
+        _fastAttempts++;
+        if (_fastAttempts < FastElectionAttemptsMax)
         {
-            _hurriedTicks = ticks + _chance.Between(1, _options.HurriedElectionTicksMax);
+            _fastElectionTicks = ticks + _random.Between(1, _options.HurriedElectionTicksMax);
         }
     }
 
-    private void StopHurrying()
+    private void StopFastElection()
     {
-        _hurriedFrom = null;
-        _hurriedTicks = 0;
-        _hurriedAttempts = 0;
+        _lostLeader = null;
+        _fastElectionTicks = 0;
+        _fastAttempts = 0;
     }
 
     /// <summary>
@@ -61,13 +61,13 @@ public sealed partial class RaftNode
             return; // The peer may have exited: its kernel still delivers buffered data.
         }
 
-        if (_lead?.Find(from) is { } peer && _now - peer.HeardAt >= (ulong)_options.HeartbeatTicks)
+        if (_lead?.Find(from) is { } peer && _now - peer.LastContactAt >= (ulong)_options.HeartbeatTicks)
         {
             peer.OnLinkBusy(_now);
         }
         else if (_leader == from && _electionElapsed >= _options.HeartbeatTicks)
         {
-            HeardLeader(from);
+            OnLeaderContact(from);
             _effects.AddSend(new InstallSnapshotReply(_options.Group, Node, from, _term, EntryId.Start, 0, false));
         }
     }
@@ -89,11 +89,11 @@ public sealed partial class RaftNode
         else if (_role == Role.Follower && _leader == lost.Peer)
         {
             RefuseFollowerReads(); // The read index requests on that connection are probably lost.
-            if (_hurriedFrom is null && !_options.CampaignsLate)
+            if (_lostLeader is null && !_options.CampaignsLate)
             {
-                _hurriedFrom = lost.Peer;
-                _hurriedAttempts = 0;
-                _hurriedTicks = _chance.Between(1, _options.HurriedElectionTicksMax);
+                _lostLeader = lost.Peer;
+                _fastAttempts = 0;
+                _fastElectionTicks = _random.Between(1, _options.HurriedElectionTicksMax);
             }
         }
     }
@@ -107,9 +107,9 @@ public sealed partial class RaftNode
 
         peer.IsLinkLost = false;
         peer.IsUnconnected = false;
-        if (_hurriedFrom == made.Peer)
+        if (_lostLeader == made.Peer)
         {
-            StopHurrying();
+            StopFastElection();
         }
 
         if (_lead is { } lead)

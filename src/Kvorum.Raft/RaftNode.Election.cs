@@ -47,8 +47,8 @@ public sealed partial class RaftNode
             return; // Wait for the vote to be durable, or a slow disk would cause endless campaigns.
         }
 
-        var isFastElectionDue = _hurriedTicks == 1;
-        _hurriedTicks = Math.Max(0, _hurriedTicks - 1);
+        var isFastElectionDue = _fastElectionTicks == 1;
+        _fastElectionTicks = Math.Max(0, _fastElectionTicks - 1);
         if (isFastElectionDue && CanCampaign)
         {
             PreCampaign("connection lost");
@@ -61,8 +61,8 @@ public sealed partial class RaftNode
 
     private void OnElectionTimeout()
     {
-        _hurriedFrom = null;
-        _hurriedTicks = 0;
+        _lostLeader = null;
+        _fastElectionTicks = 0;
         if (CanCampaign)
         {
             PreCampaign("timeout");
@@ -86,8 +86,8 @@ public sealed partial class RaftNode
 
         if (skipsPreVote && CanCampaign)
         {
-            _hurriedFrom = null;
-            _hurriedTicks = 0;
+            _lostLeader = null;
+            _fastElectionTicks = 0;
             Campaign("at once", isTransfer: false);
         }
         else
@@ -98,7 +98,7 @@ public sealed partial class RaftNode
 
     private void TickLeader(LeaderState lead)
     {
-        if (!HearsQuorum(lead))
+        if (!HasActiveQuorum(lead))
         {
             _effects.AddEvent(new QuorumLost(_term));
             BecomeFollower(_term, leader: null);
@@ -123,7 +123,7 @@ public sealed partial class RaftNode
         // A single voter cannot split the vote, so it needs no randomized timeout.
         _electionTimeout = IsLoneVoter
             ? 1
-            : _chance.Between(_options.ElectionTicks, (2 * _options.ElectionTicks) - 1)
+            : _random.Between(_options.ElectionTicks, (2 * _options.ElectionTicks) - 1)
                 + (_options.CampaignsLate ? _options.ElectionTicks : 0);
     }
 
@@ -137,7 +137,7 @@ public sealed partial class RaftNode
         if (!IsLoneVoter && !_options.CampaignsLate)
         {
             var earliest = Math.Min(2 * _options.HeartbeatTicks, _options.ElectionTicks);
-            _electionTimeout = _chance.Between(earliest, _options.ElectionTicks);
+            _electionTimeout = _random.Between(earliest, _options.ElectionTicks);
         }
     }
 
@@ -150,7 +150,7 @@ public sealed partial class RaftNode
         SetRole(Role.PreCandidate, leader: null);
         BeginCount();
         _effects.AddEvent(new CampaignStarted(_term.Next, IsPreVote: true, reason));
-        HurryAgainIn(_options.HurriedElectionTicksMax);
+        RetryFastElectionIn(_options.HurriedElectionTicksMax);
         _ownVoteCounts = true;
         RequestVotes(_term.Next, isPreVote: true, isTransfer: false);
         Count();
@@ -170,7 +170,7 @@ public sealed partial class RaftNode
         BeginCount();
         _ownVoteWrite = _effects.Write;
         _effects.AddEvent(new CampaignStarted(_term, IsPreVote: false, reason));
-        HurryAgainIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
+        RetryFastElectionIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
 
         // The requests are sent after the sync, because they describe the log. A candidate that lost its term and tail
         // in a crash could otherwise campaign in the same term again and count votes granted to its longer log.
@@ -202,7 +202,7 @@ public sealed partial class RaftNode
 
             var request = new RequestVote(
                 _options.Group, _options.Node, peer.Node, term, _log.Last, isPreVote,
-                isPreVote ? _hurriedFrom : null, isTransfer,
+                isPreVote ? _lostLeader : null, isTransfer,
                 self?.Incarnation ?? 0, self);
             if (isPreVote)
             {
@@ -222,7 +222,7 @@ public sealed partial class RaftNode
             SetLeader(null); // A leader does not campaign: it lost its role, perhaps by a restart.
         }
 
-        if (!request.IsTransfer && HearsLeader(request))
+        if (!request.IsTransfer && HasLiveLeader(request))
         {
             // Thesis §4.2.3: otherwise a replica that is cut off from the leader would depose it repeatedly.
             Refuse(request);
@@ -236,7 +236,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        Meet(request);
+        LearnCandidateAddress(request);
         if (request.IsPreVote)
         {
             OnPreVote(request);
@@ -247,7 +247,7 @@ public sealed partial class RaftNode
         }
     }
 
-    private bool HearsLeader(RequestVote request)
+    private bool HasLiveLeader(RequestVote request)
     {
         if (_leader is not { } leader || _role != Role.Follower)
         {
@@ -269,10 +269,10 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (_hurriedTicks > 0)
+        if (_fastElectionTicks > 0)
         {
             // Another node is about to win, so postpone this node's fast election.
-            _hurriedTicks = (2 * _options.HurriedElectionTicksMax) + _chance.Between(1, _options.HurriedElectionTicksMax);
+            _fastElectionTicks = (2 * _options.HurriedElectionTicksMax) + _random.Between(1, _options.HurriedElectionTicksMax);
         }
 
         _effects.AddSend(new VoteReply(_options.Group, _options.Node, request.From, request.Term, IsPreVote: true, Granted: true));
@@ -285,8 +285,8 @@ public sealed partial class RaftNode
     /// </summary>
     private bool WinsTieAgainst(RequestVote request) =>
         _role == Role.PreCandidate
-        && request.LostLeader == _hurriedFrom
-        && (_hurriedFrom is not null || _electionElapsed <= _options.HeartbeatTicks)
+        && request.LostLeader == _lostLeader
+        && (_lostLeader is not null || _electionElapsed <= _options.HeartbeatTicks)
         && (request.LastEntry == _log.Last
             ? _options.Node.CompareTo(request.From) > 0
             : _log.Last.IsAtLeastAsUpToDateAs(request.LastEntry));
@@ -388,13 +388,13 @@ public sealed partial class RaftNode
         var incoming = new VoteCount(_membership.Voters.Length, 0, 0);
         var outgoing = new VoteCount(_membership.OutgoingVoters.Length, 0, 0);
         var me = _options.Node;
-        Note(_membership.IsIncoming(me), _membership.IsOutgoing(me), _ownVoteCounts, isRefused: false);
+        Tally(_membership.IsIncoming(me), _membership.IsOutgoing(me), _ownVoteCounts, isRefused: false);
         for (var i = 0; i < _peers.Length; i++)
         {
             var peer = _peers[i];
             if (peer.Counts)
             {
-                Note(
+                Tally(
                     peer.IsIncoming, peer.IsOutgoing,
                     ((_granted >> i) & 1) != 0, ((_refused >> i) & 1) != 0);
             }
@@ -405,22 +405,22 @@ public sealed partial class RaftNode
             // Even a majority of other votes is not enough until this node's vote is durable: after a crash, it could
             // forget the term in which it was leader.
             case VoteResult.Won when _ownVoteCounts && _role == Role.PreCandidate:
-                Campaign(_hurriedFrom is null ? "timeout" : "connection lost", isTransfer: false);
+                Campaign(_lostLeader is null ? "timeout" : "connection lost", isTransfer: false);
                 break;
             case VoteResult.Won when _ownVoteCounts:
                 BecomeLeader();
                 break;
             case VoteResult.Lost:
                 SetRole(Role.Follower, leader: null);
-                if (_hurriedTicks > 0)
+                if (_fastElectionTicks > 0)
                 {
-                    _hurriedTicks = _chance.Between(1, _options.HurriedElectionTicksMax);
+                    _fastElectionTicks = _random.Between(1, _options.HurriedElectionTicksMax);
                 }
 
                 break;
         }
 
-        void Note(bool isIncoming, bool isOutgoing, bool isGranted, bool isRefused)
+        void Tally(bool isIncoming, bool isOutgoing, bool isGranted, bool isRefused)
         {
             var granted = isGranted ? 1 : 0;
             var refused = isRefused ? 1 : 0;
@@ -440,7 +440,7 @@ public sealed partial class RaftNode
 
     private void BecomeLeader()
     {
-        StopHurrying();
+        StopFastElection();
         var termStart = _log.Last.Index.Next;
         var progress = new PeerProgress[_peers.Length];
         for (var i = 0; i < progress.Length; i++)
@@ -464,7 +464,7 @@ public sealed partial class RaftNode
         {
             _lead = null;
             _formerForwards = lead.Forwards;
-            _farewells.Clear();
+            _departingPeers.Clear();
             UpdateReachable();
             RefuseReads(lead);
             ResetElectionTimer();
@@ -481,7 +481,7 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Follows the sender as this term's leader and resets the election timer (paper §5.2).</summary>
-    private void HeardLeader(NodeId leader)
+    private void OnLeaderContact(NodeId leader)
     {
         Invariant.Holds(_role != Role.Leader, "A term has at most one leader (paper §5.2).");
         Invariant.Holds(_leader is null || _leader == leader, "A term has at most one leader (paper §5.2).");
@@ -492,7 +492,7 @@ public sealed partial class RaftNode
         }
 
         _electionElapsed = 0;
-        StopHurrying();
+        StopFastElection();
         _awaited = leader;
     }
 
@@ -518,16 +518,17 @@ public sealed partial class RaftNode
         _awaited = null;
         if (leader is not null)
         {
-            BelieveLogOfMembers(leader.Value);
+            RevertToLoggedAddresses(leader.Value);
         }
 
         RefuseFollowerReads();
         _effects.AddEvent(new LeaderChanged(leader, _term));
     }
 
-    private bool HearsQuorum(LeaderState lead) =>
+    private bool HasActiveQuorum(LeaderState lead) =>
         ReachedByVoters(lead, own: 1, peer => IsActive(peer) ? 1UL : 0) > 0;
 
     private bool IsActive(PeerProgress peer) =>
-        _now - peer.HeardAt < (ulong)_options.ElectionTicks + (ulong)(peer.HasAnswered ? GraceTicksOf(peer.Node) : 0);
+        _now - peer.LastContactAt < (ulong)_options.ElectionTicks
+            + (ulong)(peer.HasResponded ? GraceTicksOf(peer.Node) : 0);
 }

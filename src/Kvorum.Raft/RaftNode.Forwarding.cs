@@ -104,7 +104,7 @@ public sealed partial class RaftNode
     /// The reply is queued here, before the entries are sent at the end of the step. So the follower learns which
     /// entries are its proposals before it can apply them.
     /// </remarks>
-    private void OnForwardProposals(ForwardProposals forward, bool hasRoom)
+    private void OnForwardProposals(ForwardProposals forward, bool hasSpace)
     {
         if (_lead is { } lead)
         {
@@ -112,7 +112,7 @@ public sealed partial class RaftNode
             // duplicate.
             if (forward.Term == _term && lead.Forwards.IsFirst(forward))
             {
-                Take(lead, forward, hasRoom);
+                Take(lead, forward, hasSpace);
             }
         }
         else if (forward.Term == _term && _votedFor != _options.Node)
@@ -124,25 +124,25 @@ public sealed partial class RaftNode
         }
         else if (forward.Term == _lastLedTerm && _formerForwards?.IsFirst(forward) == true)
         {
-            Reply(forward, null, isHandingOver: true); // The message was in flight when this node stepped down.
+            Reply(forward, null, isTransferring: true); // The message was in flight when this node stepped down.
         }
     }
 
-    private void Take(LeaderState lead, ForwardProposals forward, bool hasRoom)
+    private void Take(LeaderState lead, ForwardProposals forward, bool hasSpace)
     {
-        var first = hasRoom ? TryAppend(lead, forward.Commands.Span) : null;
+        var first = hasSpace ? TryAppend(lead, forward.Commands.Span) : null;
         if (first is not null && lead.Find(forward.From) is { } peer)
         {
             peer.CommitWanted = _log.Last.Index;
         }
 
-        Reply(forward, first, isHandingOver: lead.Transferee is not null);
+        Reply(forward, first, isTransferring: lead.Transferee is not null);
     }
 
-    private void Reply(ForwardProposals forward, EntryId? first, bool isHandingOver = false) =>
+    private void Reply(ForwardProposals forward, EntryId? first, bool isTransferring = false) =>
         _effects.AddSend(new ForwardReply(
             _options.Group, _options.Node, forward.From, _term, forward.RequestId, forward.Offset, forward.Commands.Length,
-            first is not null, first ?? (isHandingOver ? _log.Last : EntryId.Start)));
+            first is not null, first ?? (isTransferring ? _log.Last : EntryId.Start)));
 
     private void OnForwardReply(ForwardReply reply) =>
         _effects.AddForwarded(new ForwardOutcome(reply.RequestId, reply.Accepted, reply.First, reply.Offset, reply.Count));

@@ -17,13 +17,13 @@ public sealed partial class RaftNode
 
     private readonly MembershipHistory _memberships;
     private readonly List<Standing> _standings = [];
-    private readonly ForwardMemory _forwards = new();
+    private readonly ForwardReplyCache _forwards = new();
     private Membership _membership;
     private bool _ownMayVote;
     private ulong _incarnation;
     private bool _hasLostTail;
     private ulong _lostIncarnation;
-    private bool _wasTold;
+    private bool _hasRemovalNotice;
 
     /// <summary>
     /// The last term in which this process was leader. It can detect duplicate forwarded requests only for that term.
@@ -40,7 +40,7 @@ public sealed partial class RaftNode
     public bool IsChanging => _memberships.IsChanging || _membership.IsJoint;
 
     /// <summary>This node was removed from the cluster and knows it; it never campaigns again.</summary>
-    public bool IsRemoved => _wasTold || _memberships.Committed.WasRemoved(_options.Node);
+    public bool IsRemoved => _hasRemovalNotice || _memberships.Committed.WasRemoved(_options.Node);
 
     /// <summary>
     /// Whether this node may vote, which requires that its current incarnation is the one that the cluster trusts.
@@ -92,26 +92,26 @@ public sealed partial class RaftNode
         }
     }
 
-    private void OnChangeRequest(ChangeRequest request) => AnswerAdmin(request, request.RequestId, lead =>
+    private void OnChangeRequest(ChangeRequest request) => ReplyToAdmin(request, request.RequestId, lead =>
         Change(lead, request.Change, request.IsDryRun));
 
-    private void OnTransferRequest(TransferRequest request) => AnswerAdmin(request, request.RequestId, lead =>
+    private void OnTransferRequest(TransferRequest request) => ReplyToAdmin(request, request.RequestId, lead =>
     {
         var (result, reason) = StartTransfer(lead, request.Target);
         return (result, EntryId.Start, reason);
     });
 
-    private void AnswerAdmin(
-        Message request, ulong requestId, Func<LeaderState, (AdminResult Result, EntryId Entry, string Reason)> answer)
+    private void ReplyToAdmin(
+        Message request, ulong requestId, Func<LeaderState, (AdminResult Result, EntryId Entry, string Reason)> execute)
     {
         if (_forwards.Find(request.From, requestId, 0) is { } known)
         {
             _effects.AddSend(known);
         }
-        else if (MayAnswer(request, requestId))
+        else if (MayReply(request, requestId))
         {
             var (result, entry, reason) = _lead is { } lead && request.Term == _term
-                ? answer(lead)
+                ? execute(lead)
                 : (AdminResult.NoLeader, EntryId.Start, "");
             var reply = new AdminReply(
                 _options.Group, _options.Node, request.From, _term, requestId, result, entry, reason);
@@ -125,8 +125,8 @@ public sealed partial class RaftNode
     /// leader of the request's term and has not evicted its reply. Otherwise it sends no reply, and the sender
     /// eventually reports an unknown outcome.
     /// </summary>
-    private bool MayAnswer(Message request, ulong requestId) =>
-        request.Term == _lastLedTerm && !_forwards.MayBeForgotten(request.From, requestId);
+    private bool MayReply(Message request, ulong requestId) =>
+        request.Term == _lastLedTerm && !_forwards.MayBeEvicted(request.From, requestId);
 
     private void OnAdminReply(AdminReply reply) =>
         _effects.AddAdmin(new AdminOutcome(reply.RequestId, reply.Result, reply.Entry, reply.Reason));
@@ -144,7 +144,7 @@ public sealed partial class RaftNode
         }
 
         // For a learner that keeps up, entries in flight do not count as lag, however long the round trip is.
-        var last = lead.Find(change.Node) is { KeptRounds: >= PromotionRounds } learner
+        var last = lead.Find(change.Node) is { TimelyRounds: >= PromotionRounds } learner
             ? learner.Match
             : _log.Last.Index;
         var plan = change.Plan(_membership, Peers, _options.Node, last);
@@ -172,7 +172,7 @@ public sealed partial class RaftNode
     /// Performs the leader's next automatic step: leaving joint consensus, resigning after its own removal, or demoting
     /// or promoting a peer.
     /// </summary>
-    private void TendMembership(LeaderState lead)
+    private void AdvanceMembership(LeaderState lead)
     {
         if (!CanChange(lead))
         {
@@ -187,17 +187,17 @@ public sealed partial class RaftNode
         {
             Resign(lead);
         }
-        else if (lead.Transferee is null && NextByItself(lead) is { } next)
+        else if (lead.Transferee is null && NextAutomaticChange(lead) is { } next)
         {
             AppendMembership(lead, next);
         }
     }
 
-    private Membership? NextByItself(LeaderState lead)
+    private Membership? NextAutomaticChange(LeaderState lead)
     {
         foreach (var peer in _peers)
         {
-            if (peer.IsIncoming && peer.HasLostMemory && _membership.Voters.Length > 1)
+            if (peer.IsIncoming && peer.HasLostData && _membership.Voters.Length > 1)
             {
                 return _membership.WithDemoted(peer.Node);
             }
@@ -205,7 +205,7 @@ public sealed partial class RaftNode
 
         foreach (var peer in lead.Peers)
         {
-            if (peer.KeptRounds >= PromotionRounds && _membership.Find(peer.Node) is { JoinsByItself: true }
+            if (peer.TimelyRounds >= PromotionRounds && _membership.Find(peer.Node) is { JoinsByItself: true }
                 && _membership.IsLearner(peer.Node) && CanBePromoted(peer.Node))
             {
                 var next = _membership.WithPromoted(peer.Node, FindStanding(peer.Node)?.Incarnation ?? 0);
@@ -250,19 +250,19 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Called for every appended entry. A membership entry takes effect immediately.</summary>
-    private void NoteAppended(in LogEntry entry)
+    private void OnEntryAppended(in LogEntry entry)
     {
         if (entry.Kind == EntryKind.Membership)
         {
             _memberships.Append(entry.Index, Decode(entry));
-            OnMembershipMoved();
+            OnMembershipChanged();
         }
     }
 
     private static Membership Decode(in LogEntry entry)
     {
-        var isWhole = MembershipCodec.TryDecode(entry.Payload, out var membership, out var error);
-        Invariant.Holds(isWhole && membership is not null, $"A membership entry holds a membership: {error}");
+        var isValid = MembershipCodec.TryDecode(entry.Payload, out var membership, out var error);
+        Invariant.Holds(isValid && membership is not null, $"A membership entry holds a membership: {error}");
         return membership;
     }
 
@@ -282,7 +282,7 @@ public sealed partial class RaftNode
             {
                 if (!before.WasRemoved(node) && node != _options.Node && before.Find(node) is { } record)
                 {
-                    _farewells.Add(new Farewell(record, _memberships.CommittedIndex, now));
+                    _departingPeers.Add(new DepartingPeer(record, _memberships.CommittedIndex, now));
                 }
             }
         }
@@ -293,11 +293,11 @@ public sealed partial class RaftNode
         }
 
         _effects.AddEvent(new MembershipCommitted(_memberships.CommittedIndex, now));
-        OnMembershipMoved();
+        OnMembershipChanged();
         UpdateReachable();
     }
 
-    private void OnMembershipMoved()
+    private void OnMembershipChanged()
     {
         if (ReferenceEquals(_membership, _memberships.InForce))
         {
@@ -310,7 +310,7 @@ public sealed partial class RaftNode
         MakePeers();
         if (_lead is { } lead)
         {
-            FollowPeers(lead);
+            RebuildProgress(lead);
         }
     }
 
@@ -318,7 +318,7 @@ public sealed partial class RaftNode
     /// Rebuilds the leader's progress list after a membership change, keeping the state of existing peers. A new peer
     /// is probed with the last entry, so that its rejection reveals where its log ends even in an idle cluster.
     /// </summary>
-    private void FollowPeers(LeaderState lead)
+    private void RebuildProgress(LeaderState lead)
     {
         var progress = new PeerProgress[_peers.Length];
         for (var i = 0; i < progress.Length; i++)
@@ -354,7 +354,7 @@ public sealed partial class RaftNode
         }
 
         _peers = [.. made];
-        UpdateStandings();
+        UpdateEligibility();
         UpdateReachable();
     }
 
@@ -362,7 +362,7 @@ public sealed partial class RaftNode
     /// Recomputes which nodes may vote. A node must have the incarnation that the membership records for it. A voter of
     /// the initial cluster has none recorded, and must have the incarnation that was seen first.
     /// </summary>
-    private void UpdateStandings()
+    private void UpdateEligibility()
     {
         foreach (var peer in _peers)
         {
@@ -371,7 +371,7 @@ public sealed partial class RaftNode
             peer.MayVote = named == 0
                 ? standing is not { MayVote: false }
                 : standing is { IsVoid: false } known && known.Incarnation == named;
-            peer.HasLostMemory = standing is { } judged && !peer.MayVote
+            peer.HasLostData = standing is { } judged && !peer.MayVote
                 && (judged.IsVoid || !judged.MayVote || judged.Incarnation != 0);
         }
 
@@ -406,7 +406,7 @@ public sealed partial class RaftNode
         {
             _ownMayVote = standing.MayVote;
             _incarnation = standing.Incarnation == 0 ? _incarnation : standing.Incarnation;
-            UpdateStandings();
+            UpdateEligibility();
             if (!_mayVote && _role != Role.Follower)
             {
                 BecomeFollower(_term, leader: null);
@@ -418,7 +418,7 @@ public sealed partial class RaftNode
         var before = FindStanding(standing.Peer);
         _standings.RemoveAll(known => known.Peer == standing.Peer);
         _standings.Add(standing);
-        UpdateStandings();
+        UpdateEligibility();
         if (_lead is not { } lead)
         {
             return;
@@ -456,7 +456,7 @@ public sealed partial class RaftNode
         }
 
         var isKept = peer.Match >= peer.RoundTarget && peer.Match > LogIndex.Zero && IsActive(peer);
-        peer.KeptRounds = isKept ? peer.KeptRounds + 1 : 0;
+        peer.TimelyRounds = isKept ? peer.TimelyRounds + 1 : 0;
         peer.RoundTarget = _log.Last.Index;
         peer.RoundStartedAt = _now;
     }
@@ -526,7 +526,7 @@ public sealed partial class RaftNode
         (IsAnswering(peer), _ranks.FirstOrDefault(rank => rank.Node == peer.Node).Rank, peer.Match.Value);
 
     private bool IsAnswering(PeerProgress peer) =>
-        !peer.Peer.IsUnconnected && _now - peer.HeardAt < (ulong)(SilentHeartbeatsMax * _options.HeartbeatTicks);
+        !peer.Peer.IsUnconnected && _now - peer.LastContactAt < (ulong)(SilentHeartbeatsMax * _options.HeartbeatTicks);
 
     /// <summary>The largest value a majority has reached, of both sets in a joint membership.</summary>
     private ulong ReachedByVoters(LeaderState lead, ulong own, Func<PeerProgress, ulong> valueOf)

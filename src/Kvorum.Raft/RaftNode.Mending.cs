@@ -9,7 +9,7 @@ public sealed partial class RaftNode
 {
     private void OnMendRequest(MendRequest request)
     {
-        if (FindPeer(request.From) is not { IsMendingRead: false } peer)
+        if (FindPeer(request.From) is not { IsReadingForRepair: false } peer)
         {
             return; // The peer will retry.
         }
@@ -17,33 +17,33 @@ public sealed partial class RaftNode
         var result = ResultOf(request.Before);
         if (result is not MendResult.Found)
         {
-            Answer(request.From, result, request.Before, EntryId.Start, default);
+            SendRepairReply(request.From, result, request.Before, EntryId.Start, default);
             return;
         }
 
         var first = LogIndex.Max(request.First, _log.Start.Index.Next);
         if (first >= request.Before.Index)
         {
-            AnswerFound(request.From, request.Before, default);
+            ReplyFound(request.From, request.Before, default);
         }
         else if (first >= _log.MemoryFirst)
         {
             var count = Math.Min(request.Before.Index.CountSince(first), (ulong)_options.AppendEntriesMax);
-            AnswerFound(
+            ReplyFound(
                 request.From, request.Before, _log.Slice(first, (int)count, _options.AppendBytesMax, out _));
         }
         else
         {
-            peer.IsMendingRead = true;
+            peer.IsReadingForRepair = true;
             _effects.AddFetch(new FetchEntries(request.From, first, _options.AppendBytesMax, request.Before));
         }
     }
 
-    private void OnFetchedForMending(Fetched fetched)
+    private void OnFetchedForRepair(Fetched fetched)
     {
         if (FindPeer(fetched.Peer) is { } peer)
         {
-            peer.IsMendingRead = false;
+            peer.IsReadingForRepair = false;
         }
 
         // The log may have been truncated or its tail replaced during the read, which may also go past the requested
@@ -59,7 +59,7 @@ public sealed partial class RaftNode
 
         if (ResultOf(fetched.Before) is MendResult.Found && count > 0)
         {
-            AnswerFound(fetched.Peer, fetched.Before, fetched.Entries[..count]);
+            ReplyFound(fetched.Peer, fetched.Before, fetched.Entries[..count]);
         }
     }
 
@@ -73,13 +73,13 @@ public sealed partial class RaftNode
         return _log.Contains(before) ? MendResult.Found : MendResult.Unknown;
     }
 
-    private void AnswerFound(NodeId to, EntryId before, ReadOnlyMemory<LogEntry> entries)
+    private void ReplyFound(NodeId to, EntryId before, ReadOnlyMemory<LogEntry> entries)
     {
         var previous = (entries.IsEmpty ? before.Index : entries.Span[0].Index).Previous;
-        Answer(to, MendResult.Found, before, new EntryId(_log.TermOf(previous), previous), entries);
+        SendRepairReply(to, MendResult.Found, before, new EntryId(_log.TermOf(previous), previous), entries);
     }
 
-    private void Answer(
+    private void SendRepairReply(
         NodeId to, MendResult result, EntryId before, EntryId previous, ReadOnlyMemory<LogEntry> entries) =>
         _effects.AddSend(new MendReply(
             _options.Group, _options.Node, to, _term, result, before, previous, entries));

@@ -8,9 +8,9 @@ namespace Kvorum.Raft;
 public sealed partial class RaftNode
 {
     /// <summary>The number of notices that a removed node is sent, one per heartbeat interval.</summary>
-    internal const int FarewellBeats = 20;
+    internal const int RemovalNoticesMax = 20;
 
-    private readonly List<Farewell> _farewells = [];
+    private readonly List<DepartingPeer> _departingPeers = [];
 
     /// <summary>
     /// Candidates that the membership lacks or lists with different addresses. The list is limited to the maximum size
@@ -32,7 +32,7 @@ public sealed partial class RaftNode
     /// candidate that joined while this node was offline may need this node's vote, and the request is the only source
     /// of its address.
     /// </summary>
-    private void Meet(RequestVote request)
+    private void LearnCandidateAddress(RequestVote request)
     {
         if (request.Candidate is not { } candidate || candidate.Node != request.From
             || !request.LastEntry.IsAtLeastAsUpToDateAs(_log.Last))
@@ -58,7 +58,7 @@ public sealed partial class RaftNode
     /// Once a leader is known, reverts the other members to their addresses in the log. A losing candidate's address
     /// may come from an entry that is now truncated, and would leave it unreachable.
     /// </summary>
-    private void BelieveLogOfMembers(NodeId leader)
+    private void RevertToLoggedAddresses(NodeId leader)
     {
         if (_candidates.RemoveAll(known => known.Node != leader && _membership.Contains(known.Node)) > 0)
         {
@@ -70,7 +70,7 @@ public sealed partial class RaftNode
     {
         _candidates.RemoveAll(candidate => _memberships.Committed.WasRemoved(candidate.Node));
         var nodes = _membership.Members
-            .Select(member => _candidates.Find(candidate => candidate.Node == member.Node) ?? WhereItIs(member))
+            .Select(member => _candidates.Find(candidate => candidate.Node == member.Node) ?? WithAddress(member))
             .ToList();
         foreach (var candidate in _candidates)
         {
@@ -82,9 +82,9 @@ public sealed partial class RaftNode
             AddMissing(nodes, member); // A leader needs replies to commit its own removal.
         }
 
-        foreach (var farewell in _farewells)
+        foreach (var departing in _departingPeers)
         {
-            AddMissing(nodes, farewell.Record);
+            AddMissing(nodes, departing.Record);
         }
 
         if (_notice is { } notice)
@@ -92,10 +92,10 @@ public sealed partial class RaftNode
             var isNewer = notice.Index > _memberships.LastIndex;
             foreach (var member in notice.Membership.Members)
             {
-                var place = isNewer ? nodes.FindIndex(known => known.Node == member.Node) : -1;
-                if (place >= 0)
+                var position = isNewer ? nodes.FindIndex(known => known.Node == member.Node) : -1;
+                if (position >= 0)
                 {
-                    nodes[place] = member; // The member's address may have changed while this node was offline.
+                    nodes[position] = member; // The member's address may have changed while this node was offline.
                 }
 
                 AddMissing(nodes, member);
@@ -114,7 +114,7 @@ public sealed partial class RaftNode
     /// that may need the member's acknowledgement. Other nodes use the newest address, because only a leader that has
     /// committed in its term knows exactly which entries are committed.
     /// </summary>
-    private MemberRecord WhereItIs(MemberRecord member) =>
+    private MemberRecord WithAddress(MemberRecord member) =>
         _lead is { } lead && _commit >= lead.TermStart && _memberships.Committed.Find(member.Node) is { } settled
             ? member with { PeerUrl = settled.PeerUrl }
             : member;
@@ -130,30 +130,30 @@ public sealed partial class RaftNode
     /// <summary>
     /// Periodically sends the committed membership to a silent peer, which may not know this leader or its address.
     /// </summary>
-    private void GiveNotice(PeerProgress peer)
+    private void NotifySilentPeer(PeerProgress peer)
     {
-        var isSilent = !peer.HasAnswered || !IsActive(peer);
-        if (isSilent && (peer.NoticedAt == 0 || _now - peer.NoticedAt >= (ulong)_options.ElectionTicks / 2))
+        var isSilent = !peer.HasResponded || !IsActive(peer);
+        if (isSilent && (peer.NoticeSentAt == 0 || _now - peer.NoticeSentAt >= (ulong)_options.ElectionTicks / 2))
         {
-            peer.NoticedAt = _now;
+            peer.NoticeSentAt = _now;
             SendNotice(peer.Node, _memberships.CommittedIndex, _memberships.Committed);
         }
     }
 
-    private void TickFarewells()
+    private void NotifyDepartingPeers()
     {
-        if (_farewells.Count == 0)
+        if (_departingPeers.Count == 0)
         {
             return;
         }
 
-        foreach (var farewell in _farewells)
+        foreach (var departing in _departingPeers)
         {
-            farewell.Beats++;
-            SendNotice(farewell.Record.Node, farewell.Index, farewell.Membership);
+            departing.NoticesSent++;
+            SendNotice(departing.Record.Node, departing.Index, departing.Membership);
         }
 
-        if (_farewells.RemoveAll(farewell => farewell.Beats >= FarewellBeats) > 0)
+        if (_departingPeers.RemoveAll(departing => departing.NoticesSent >= RemovalNoticesMax) > 0)
         {
             UpdateReachable();
         }
@@ -167,7 +167,7 @@ public sealed partial class RaftNode
         if (notice.Membership.WasRemoved(_options.Node) && !IsRemoved)
         {
             // Node ids are never reused, so even an old notice proves the removal.
-            _wasTold = true;
+            _hasRemovalNotice = true;
             _effects.AddEvent(new RemovedFromCluster());
             if (_role is not (Role.Follower or Role.Leader))
             {

@@ -58,7 +58,7 @@ public sealed partial class RaftNode
         }
         else
         {
-            Answer(read, accepted: false, LogIndex.Zero);
+            CompleteRead(read, accepted: false, LogIndex.Zero);
         }
     }
 
@@ -66,7 +66,7 @@ public sealed partial class RaftNode
     {
         if (lead.ReadsWaiting >= _options.ReadsMax)
         {
-            Answer(read, accepted: false, LogIndex.Zero);
+            CompleteRead(read, accepted: false, LogIndex.Zero);
             return;
         }
 
@@ -116,7 +116,7 @@ public sealed partial class RaftNode
             lead.ReadsWaiting -= round.Reads.Count;
             foreach (var read in round.Reads)
             {
-                Answer(read, accepted: true, round.Index);
+                CompleteRead(read, accepted: true, round.Index);
                 if (read.Follower is { } node && lead.Find(node) is { } peer)
                 {
                     peer.CommitWanted = LogIndex.Max(peer.CommitWanted, round.Index);
@@ -128,7 +128,7 @@ public sealed partial class RaftNode
     private ulong ConfirmedRound(LeaderState lead) =>
         ReachedByVoters(lead, _lastReadRound, static peer => peer.ReadRound);
 
-    private void Answer(WaitingRead read, bool accepted, LogIndex index)
+    private void CompleteRead(WaitingRead read, bool accepted, LogIndex index)
     {
         if (read.Follower is { } follower)
         {
@@ -148,13 +148,13 @@ public sealed partial class RaftNode
         {
             foreach (var read in round.Reads)
             {
-                Answer(read, accepted: false, LogIndex.Zero);
+                CompleteRead(read, accepted: false, LogIndex.Zero);
             }
         }
 
         foreach (var read in lead.Gathering)
         {
-            Answer(read, accepted: false, LogIndex.Zero);
+            CompleteRead(read, accepted: false, LogIndex.Zero);
         }
     }
 

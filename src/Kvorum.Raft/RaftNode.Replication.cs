@@ -15,7 +15,7 @@ public sealed partial class RaftNode
         var entry = new LogEntry(new EntryId(_term, _log.Last.Index.Next), kind, payload);
         _log.Append(entry);
         _effects.AddAppend(entry);
-        NoteAppended(entry);
+        OnEntryAppended(entry);
     }
 
     /// <summary>
@@ -29,7 +29,7 @@ public sealed partial class RaftNode
             CommitByCounting(lead);
         }
 
-        TendMembership(lead);
+        AdvanceMembership(lead);
         if (_lead is null)
         {
             return; // The leader was removed and has stepped down.
@@ -50,7 +50,7 @@ public sealed partial class RaftNode
             SendEntries(peer);
             if ((isLast && peer.AwaitsCommits) || peer.CommitSent < peer.CommitWanted)
             {
-                TellCommit(peer);
+                SendCommitIndex(peer);
             }
         }
     }
@@ -70,19 +70,19 @@ public sealed partial class RaftNode
             {
                 SendHeartbeat(peer);
                 CountRound(peer);
-                GiveNotice(peer);
+                NotifySilentPeer(peer);
             }
             else
             {
-                TellCommit(peer); // Send any commit index that no append has carried yet.
+                SendCommitIndex(peer); // Send any commit index that no append has carried yet.
             }
 
-            RepeatSnapshotQuestion(peer);
+            RepeatSnapshotProbe(peer);
         }
 
         if (isBeat)
         {
-            TickFarewells();
+            NotifyDepartingPeers();
         }
     }
 
@@ -98,7 +98,7 @@ public sealed partial class RaftNode
             _options.Group, _options.Node, peer.Node, _term, new EntryId(term, commit), _lastReadRound));
     }
 
-    private void TellCommit(PeerProgress peer)
+    private void SendCommitIndex(PeerProgress peer)
     {
         if (LogIndex.Min(peer.Match, _commit) > peer.CommitSent)
         {
@@ -147,8 +147,8 @@ public sealed partial class RaftNode
         var messages = peer.State == ProgressState.Probe ? 1 : FetchedMessages;
 
         // Read only as much as the window allows, since the rest would be read again. The minimum prevents tiny reads.
-        var room = Math.Max(peer.Inflight.RoomBytes, LinkWindow.BytesMin);
-        var bytes = (int)Math.Min(messages * _options.AppendBytesMax, room);
+        var freeBytes = Math.Max(peer.Inflight.FreeBytes, LinkWindow.BytesMin);
+        var bytes = (int)Math.Min(messages * _options.AppendBytesMax, freeBytes);
         peer.IsFetching = true;
         _effects.AddFetch(new FetchEntries(peer.Node, peer.Next, bytes));
     }
@@ -166,7 +166,7 @@ public sealed partial class RaftNode
             // If the entries were truncated meanwhile, send the snapshot. Otherwise retry after a later heartbeat
             // reply.
             peer.IsPaused = true;
-            peer.MovedAt = _now;
+            peer.LastProgressAt = _now;
             if (_snapshot is { } snapshot && snapshot.LastIncluded.Index >= peer.Next && peer.State != ProgressState.Snapshot)
             {
                 OfferSnapshot(peer);
@@ -218,7 +218,7 @@ public sealed partial class RaftNode
 
     private void OnAppendEntries(AppendEntries append)
     {
-        HeardLeader(append.From);
+        OnLeaderContact(append.From);
         var previous = append.Previous;
         RequireCommittedKept(previous, append.Entries.Span);
 
@@ -294,27 +294,27 @@ public sealed partial class RaftNode
 
         if (entries[known].Index <= _log.Last.Index)
         {
-            CutTail(entries[known].Index);
+            TruncateTail(entries[known].Index);
         }
 
         for (var i = known; i < entries.Length; i++)
         {
             _log.Append(entries[i]);
             _effects.AddAppend(entries[i]);
-            NoteAppended(entries[i]);
+            OnEntryAppended(entries[i]);
         }
 
         return true;
     }
 
-    private void CutTail(LogIndex from)
+    private void TruncateTail(LogIndex from)
     {
         Invariant.Holds(from > _commit, "A committed entry is never overwritten (paper §5.4.3).");
         _effects.AddEvent(new TailReplaced(from, _log.Last.Index));
         _log.Truncate(from);
         _writes.Truncate(from);
         _memberships.Truncate(from);
-        OnMembershipMoved();
+        OnMembershipChanged();
     }
 
     private void OnAppendReply(AppendReply reply)
@@ -382,7 +382,7 @@ public sealed partial class RaftNode
                     // The peer rejects an entry that it once acknowledged. Wait a heartbeat interval, to avoid a busy
                     // loop.
                     peer.IsPaused = true;
-                    peer.MovedAt = _now;
+                    peer.LastProgressAt = _now;
                 }
 
                 break;
@@ -391,14 +391,14 @@ public sealed partial class RaftNode
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        HeardLeader(heartbeat.From);
+        OnLeaderContact(heartbeat.From);
         var commit = heartbeat.Commit;
         var isOther = commit.Term != Term.Zero && commit.Index >= _log.Start.Index && !_log.Contains(commit);
         if (isOther || commit.Index > _log.Last.Index)
         {
             if (_installing is null)
             {
-                LoseTail(heartbeat);
+                OnTailLost(heartbeat);
             }
         }
         else if (commit.Term != Term.Zero)
@@ -415,7 +415,7 @@ public sealed partial class RaftNode
     /// older copy. A vote may be lost too, so the node stops voting until it is readmitted. Its remaining log must pass
     /// the leader's consistency check again.
     /// </summary>
-    private void LoseTail(Heartbeat heartbeat)
+    private void OnTailLost(Heartbeat heartbeat)
     {
         if (!_hasLostTail)
         {
@@ -425,7 +425,7 @@ public sealed partial class RaftNode
             _lostIncarnation = _incarnation;
             _ownMayVote = false;
             _incarnation = 0;
-            UpdateStandings();
+            UpdateEligibility();
             _effects.AddEvent(new TailLost(heartbeat.Commit.Index, _log.Last));
         }
 
@@ -474,7 +474,7 @@ public sealed partial class RaftNode
         lead.IsTimeoutNowSent &= lead.Transferee != made.Node;
         if (peer.State == ProgressState.Snapshot)
         {
-            AskSnapshotPlace(peer);
+            ProbeSnapshotOffset(peer);
         }
         else
         {

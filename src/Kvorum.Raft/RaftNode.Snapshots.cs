@@ -50,12 +50,12 @@ public sealed partial class RaftNode
 
         Invariant.Holds(last.Index <= _applied || last.Index <= _handedOut, "A snapshot holds only what was applied.");
         _snapshot = taken.Snapshot;
-        var cut = last.Index.Value > _options.TrailingEntries ? new LogIndex(last.Index.Value - _options.TrailingEntries) : LogIndex.Zero;
-        cut = LogIndex.Max(cut, _log.Sizes.CutFor(last.Index, _options.TrailingBytesMax));
-        cut = LogIndex.Min(KeepForLaggards(cut, (long)taken.Snapshot.Length), Settled);
-        if (cut > _log.Start.Index)
+        var upTo = last.Index.Value > _options.TrailingEntries ? new LogIndex(last.Index.Value - _options.TrailingEntries) : LogIndex.Zero;
+        upTo = LogIndex.Max(upTo, _log.Sizes.TruncationIndexFor(last.Index, _options.TrailingBytesMax));
+        upTo = LogIndex.Min(KeepForLaggards(upTo, (long)taken.Snapshot.Length), Settled);
+        if (upTo > _log.Start.Index)
         {
-            _log.Compact(cut);
+            _log.Compact(upTo);
         }
     }
 
@@ -63,19 +63,19 @@ public sealed partial class RaftNode
     /// Lowers the truncation index to retain the entries that live, lagging peers need. Otherwise such a peer could
     /// need one snapshot after another. The retention is limited, to bound disk usage.
     /// </summary>
-    private LogIndex KeepForLaggards(LogIndex cut, long snapshotBytes)
+    private LogIndex KeepForLaggards(LogIndex upTo, long snapshotBytes)
     {
         if (_lead is not { } lead)
         {
-            return cut;
+            return upTo;
         }
 
-        var floor = cut.Value > LaggardEntriesMax ? new LogIndex(cut.Value - LaggardEntriesMax) : LogIndex.Zero;
-        var kept = cut;
+        var floor = upTo.Value > LaggardEntriesMax ? new LogIndex(upTo.Value - LaggardEntriesMax) : LogIndex.Zero;
+        var kept = upTo;
         foreach (var peer in lead.Peers)
         {
             var needed = peer.Snapshot?.LastIncluded.Index ?? peer.Match;
-            if (IsAwaited(peer) && needed >= _log.Start.Index && needed < cut)
+            if (IsAwaited(peer) && needed >= _log.Start.Index && needed < upTo)
             {
                 kept = LogIndex.Min(kept, needed);
                 // The new snapshot may have no body, so also consider the size of the one that was sent.
@@ -83,7 +83,7 @@ public sealed partial class RaftNode
             }
         }
 
-        floor = LogIndex.Max(floor, _log.Sizes.CutFor(cut, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
+        floor = LogIndex.Max(floor, _log.Sizes.TruncationIndexFor(upTo, Math.Max(LaggardBytesMax, 2 * snapshotBytes)));
         return LogIndex.Max(kept, floor);
     }
 
@@ -91,7 +91,7 @@ public sealed partial class RaftNode
     /// Whether the peer responded recently enough to retain the log for it. A larger transfer gets more time, because
     /// it costs more to repeat and the peer may take longer to restart.
     /// </summary>
-    private bool IsAwaited(PeerProgress peer) => _now - peer.HeardAt < (ulong)_options.ElectionTicks
+    private bool IsAwaited(PeerProgress peer) => _now - peer.LastContactAt < (ulong)_options.ElectionTicks
         * Math.Clamp((peer.Snapshot?.Length ?? 0) / BytesPerTimeoutAwaited, 1, TimeoutsAwaitedMax);
 
     private void OfferSnapshot(PeerProgress peer)
@@ -105,15 +105,15 @@ public sealed partial class RaftNode
 
         peer.BecomeSnapshot(_snapshot, _now);
         _effects.AddEvent(new SnapshotTransfer(peer.Node, _snapshot.LastIncluded, IsSending: true, IsDone: false));
-        AskSnapshotPlace(peer);
+        ProbeSnapshotOffset(peer);
     }
 
     /// <summary>
     /// Probes the peer for its offset with an empty chunk, at the start of a transfer and after a possible loss.
     /// </summary>
-    private void AskSnapshotPlace(PeerProgress peer)
+    private void ProbeSnapshotOffset(PeerProgress peer)
     {
-        peer.Stream.Questioned();
+        peer.Stream.OnProbeSent();
         SendChunk(peer, peer.Stream.Stored, ReadOnlyMemory<byte>.Empty);
     }
 
@@ -124,15 +124,15 @@ public sealed partial class RaftNode
             return;
         }
 
-        peer.MovedAt = _now;
+        peer.LastProgressAt = _now;
         _effects.AddSend(new InstallSnapshot(_options.Group, _options.Node, peer.Node, _term, snapshot, offset, data));
     }
 
-    private void RepeatSnapshotQuestion(PeerProgress peer)
+    private void RepeatSnapshotProbe(PeerProgress peer)
     {
         if (peer.State == ProgressState.Snapshot && peer.StalledTicks(_now) >= peer.Resend.Ticks(heartbeatsMin: 2))
         {
-            AskSnapshotPlace(peer);
+            ProbeSnapshotOffset(peer);
         }
     }
 
@@ -154,7 +154,7 @@ public sealed partial class RaftNode
         else if (peer.Snapshot is { } snapshot && snapshot.LastIncluded == reply.LastIncluded
             && reply.NextOffset < snapshot.Length)
         {
-            peer.MovedAt = _now;
+            peer.LastProgressAt = _now;
             peer.Stream.OnStored(reply.NextOffset);
             ReadChunks(peer, snapshot);
         }
@@ -211,7 +211,7 @@ public sealed partial class RaftNode
 
     private void OnInstallSnapshot(InstallSnapshot install)
     {
-        HeardLeader(install.From);
+        OnLeaderContact(install.From);
         var last = install.Snapshot.LastIncluded;
         if (_installing is not null
             && (_installing != install.Snapshot || _incoming?.Leader != install.From
@@ -295,7 +295,7 @@ public sealed partial class RaftNode
         var membership = installed.Snapshot.Membership;
         _memberships.Install(last.Index, membership, isLogReplaced: _log.Last == last);
         _memberships.Commit(_commit);
-        OnMembershipMoved();
+        OnMembershipChanged();
 
         if (_incoming is { } current && current.Snapshot == installed.Snapshot)
         {

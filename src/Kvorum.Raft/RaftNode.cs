@@ -18,9 +18,9 @@ public sealed partial class RaftNode
     private readonly RaftOptions _options;
     private readonly LogIndex _recoveredCommit;
     private readonly RaftLog _log;
-    private readonly WriteLedger _writes;
+    private readonly DurablePrefixTracker _writes;
     private Effects _effects = new();
-    private SeededChance _chance;
+    private SplitMixRandom _random;
     private ulong _now;
 
     private Peer[] _peers = [];
@@ -49,7 +49,7 @@ public sealed partial class RaftNode
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(recovered);
         _options = options;
-        _chance = new SeededChance(options.Seed);
+        _random = new SplitMixRandom(options.Seed);
         _incarnation = options.Incarnation;
         _ownMayVote = recovered.MayVote && !recovered.NonVoters.Contains(options.Node);
         _standings.AddRange(recovered.Standings);
@@ -60,7 +60,7 @@ public sealed partial class RaftNode
         (_log, _memberships) = RecoverLog(recovered);
         RecoveredLogBytes = _log.Sizes.Total;
         _membership = _memberships.InForce;
-        _writes = new WriteLedger(_log.Last.Index);
+        _writes = new DurablePrefixTracker(_log.Last.Index);
         _commit = recovered.Applied;
         _recoveredCommit = recovered.Committed;
         _applied = recovered.Applied;
@@ -191,7 +191,7 @@ public sealed partial class RaftNode
             case Applied applied: OnApplied(applied.Index); break;
             case CommitInterest interest: AwaitsCommits = interest.AwaitsCommits; break;
             case ReadBarrier barrier: OnReadBarrier(barrier); break;
-            case Fetched { Before.Index.Value: > 0 } fetched: OnFetchedForMending(fetched); break;
+            case Fetched { Before.Index.Value: > 0 } fetched: OnFetchedForRepair(fetched); break;
             case Fetched fetched when fetched.Peer == Node: OnFetchedToApply(fetched); break;
             case Fetched fetched: OnFetched(fetched); break;
             case SnapshotTaken taken: OnSnapshotTaken(taken); break;
@@ -243,7 +243,7 @@ public sealed partial class RaftNode
         }
     }
 
-    private void OnMessage(Message message, bool hasRoom)
+    private void OnMessage(Message message, bool hasSpace)
     {
         if (message.Group != _options.Group || message.To != _options.Node || message.From == _options.Node)
         {
@@ -254,8 +254,8 @@ public sealed partial class RaftNode
         {
             peer.IsLinkLost = false;
         }
-        else if (!IsHeardFromStrangers(message)
-            || (_memberships.Committed.WasRemoved(message.From) && !IsHandedOver(message)))
+        else if (!IsAcceptedFromNonMembers(message)
+            || (_memberships.Committed.WasRemoved(message.From) && !IsTransferFromLeader(message)))
         {
             return;
         }
@@ -280,7 +280,7 @@ public sealed partial class RaftNode
         }
 
         EnterTerm(message);
-        Dispatch(message, hasRoom);
+        Dispatch(message, hasSpace);
     }
 
     /// <summary>
@@ -288,7 +288,7 @@ public sealed partial class RaftNode
     /// their membership may be newer than this log's (thesis §4.1). Messages from followers are accepted only from
     /// members.
     /// </summary>
-    private static bool IsHeardFromStrangers(Message message) => message
+    private static bool IsAcceptedFromNonMembers(Message message) => message
         is AppendEntries or Heartbeat or InstallSnapshot or RequestVote or TimeoutNow or MembershipNotice
         or ForwardReply or ReadIndexReply or AdminReply;
 
@@ -296,7 +296,7 @@ public sealed partial class RaftNode
     /// Whether this is the current leader's <see cref="TimeoutNow"/>, which is accepted even after its removal (thesis
     /// §4.2.2).
     /// </summary>
-    private bool IsHandedOver(Message message) =>
+    private bool IsTransferFromLeader(Message message) =>
         message is TimeoutNow && message.From == _leader && message.Term == _term;
 
     /// <summary>Adopts the message's term and becomes a follower, if that term is newer (paper §5.1).</summary>
@@ -308,12 +308,12 @@ public sealed partial class RaftNode
         }
     }
 
-    private void Dispatch(Message message, bool hasRoom)
+    private void Dispatch(Message message, bool hasSpace)
     {
         if (_lead is { } lead && lead.Find(message.From) is { } progress)
         {
-            progress.HeardAt = _now;
-            progress.HasAnswered = true;
+            progress.LastContactAt = _now;
+            progress.HasResponded = true;
         }
 
         switch (message)
@@ -323,7 +323,7 @@ public sealed partial class RaftNode
             case Heartbeat heartbeat: OnHeartbeat(heartbeat); break;
             case HeartbeatReply reply: OnHeartbeatReply(reply); break;
             case VoteReply reply: OnVoteReply(reply); break;
-            case ForwardProposals forward: OnForwardProposals(forward, hasRoom); break;
+            case ForwardProposals forward: OnForwardProposals(forward, hasSpace); break;
             case ReadIndexRequest request: OnReadIndexRequest(request); break;
             case InstallSnapshot install: OnInstallSnapshot(install); break;
             case InstallSnapshotReply reply: OnInstallSnapshotReply(reply); break;

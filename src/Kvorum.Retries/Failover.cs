@@ -64,7 +64,7 @@ public sealed class Failover
     private readonly int _endpoints;
     private readonly TimeSpan _timeout;
     private readonly int _first;
-    private int _asked;
+    private int _attempts;
     private bool _isPaused = true;
     private bool _mayBeApplied;
 
@@ -86,7 +86,7 @@ public sealed class Failover
     /// <summary>Returns the next action, given the time since the request began.</summary>
     public FailoverStep Next(TimeSpan elapsed)
     {
-        if (_asked > 0 && _asked % _endpoints == 0 && !_isPaused)
+        if (_attempts > 0 && _attempts % _endpoints == 0 && !_isPaused)
         {
             _isPaused = true;
             if (elapsed + RoundPause < _timeout)
@@ -99,11 +99,11 @@ public sealed class Failover
         }
 
         _isPaused = false;
-        var place = _asked % _endpoints;
-        _asked++;
+        var position = _attempts % _endpoints;
+        _attempts++;
 
         // Each round leaves time for another: its last endpoint may hang while a new leader has been elected.
-        var waiting = _endpoints - place + (_endpoints > 1 ? 1 : 0);
+        var waiting = _endpoints - position + (_endpoints > 1 ? 1 : 0);
         var share = (_timeout - elapsed) / waiting;
         if (share < DistantAttempt)
         {
@@ -113,7 +113,7 @@ public sealed class Failover
         }
 
         return new FailoverStep(
-            FailoverAction.Ask, (_first + place) % _endpoints, share > AttemptMin ? share : AttemptMin);
+            FailoverAction.Ask, (_first + position) % _endpoints, share > AttemptMin ? share : AttemptMin);
     }
 
     /// <summary>Records the outcome of the last attempt.</summary>

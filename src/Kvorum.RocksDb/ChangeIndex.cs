@@ -59,11 +59,11 @@ internal sealed class ChangeIndex(Database database, uint generation)
     public void Publish(Batch batch, long revision) => EndBlock(batch, EndOf(revision));
 
     /// <summary>Indexes some of the rows before <see cref="From"/>, each in a block of its own.</summary>
-    public void RebuildSlice(Moment moment, Batch batch)
+    public void RebuildSlice(PublishedRocksState published, Batch batch)
     {
         var block = new ArrayBufferWriter<byte>();
-        using var walk = new RowWalk(moment, KeyRange.From(_next.Key), firstRevision: _next.Revision);
-        while (moment.State.Compacted < From && walk.MoveNext())
+        using var walk = new RowWalk(published, KeyRange.From(_next.Key), firstRevision: _next.Revision);
+        while (published.State.Compacted < From && walk.MoveNext())
         {
             var revision = walk.Header.Mod;
             var isDelete = walk.Header.IsTombstone;
@@ -73,7 +73,7 @@ internal sealed class ChangeIndex(Database database, uint generation)
                 return;
             }
 
-            if (revision.Main >= moment.State.Compacted && revision.Main < From)
+            if (revision.Main >= published.State.Compacted && revision.Main < From)
             {
                 ChangeBlock.Append(block, walk.Key, revision, isDelete);
                 batch.Put(Keys.Change(generation, revision), block.WrittenSpan);

@@ -7,7 +7,8 @@ namespace Kvorum.RocksDb;
 /// iterator reaches its skip limit, the cursor scans only the gaps between the cached runs, and then caches the
 /// combined run.
 /// </summary>
-internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWalk = false) : IForwardCursor
+internal sealed class Cursor(PublishedRocksState published, byte[] start, byte[] end, bool isFullScan = false)
+    : IForwardCursor
 {
     /// <summary>Stepping over this many markers and old versions costs about as much as seeking past them.</summary>
     private const int SkipsMax = 128;
@@ -15,7 +16,7 @@ internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWal
     /// <summary>
     /// The native iterator. A full scan has no skip limit, because each seek would discard its read-ahead.
     /// </summary>
-    private readonly Iterator _iterator = moment.Iterate(start, end, isWalk ? null : SkipsMax, isWalk);
+    private readonly Iterator _iterator = published.Iterate(start, end, isFullScan ? null : SkipsMax, isFullScan);
 
     /// <summary>A copy of the current key, from which to resume after the iterator reaches its skip limit.</summary>
     private byte[] _key = [];
@@ -26,26 +27,27 @@ internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWal
 
     public ReadOnlySpan<byte> Value => _iterator.Value;
 
-    private DeletedRanges Markers => moment.Caches.MarkersOf(Keys.TableOf(start));
+    private DeletedRanges Markers => published.Caches.MarkersOf(Keys.TableOf(start));
 
-    private DeletedRangeSet Known => moment.KnownMarkers(Keys.TableOf(start));
+    private DeletedRangeSet Known => published.KnownMarkers(Keys.TableOf(start));
 
     public bool SeekFirst() => Seek(start);
 
     public bool SeekLast() => SeekBefore(end);
 
     public bool Seek(ReadOnlySpan<byte> key) =>
-        _iterator.Seek(Known.Find(key, moment.Number)?.End ?? key) ? CopyKey()
-        : _iterator.HasGivenUp && MoveTo(FirstFrom([.. key]));
+        _iterator.Seek(Known.Find(key, published.Number)?.End ?? key) ? CopyKey()
+        : _iterator.HasReachedSkipLimit && MoveTo(FirstFrom([.. key]));
 
     /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
     public bool SeekBefore(ReadOnlySpan<byte> key) =>
-        _iterator.SeekBefore(key) ? CopyKey() : _iterator.HasGivenUp && MoveTo(LastBefore([.. key]));
+        _iterator.SeekBefore(key) ? CopyKey() : _iterator.HasReachedSkipLimit && MoveTo(LastBefore([.. key]));
 
-    public bool MoveNext() => _iterator.MoveNext() ? CopyKey() : _iterator.HasGivenUp && MoveTo(FirstFrom([.. Key, 0]));
+    public bool MoveNext() =>
+        _iterator.MoveNext() ? CopyKey() : _iterator.HasReachedSkipLimit && MoveTo(FirstFrom([.. Key, 0]));
 
     public bool MovePrevious() =>
-        _iterator.MovePrevious() ? CopyKey() : _iterator.HasGivenUp && MoveTo(LastBefore([.. Key]));
+        _iterator.MovePrevious() ? CopyKey() : _iterator.HasReachedSkipLimit && MoveTo(LastBefore([.. Key]));
 
     public void Dispose() => _iterator.Dispose();
 
@@ -60,14 +62,14 @@ internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWal
             var gapEnd = known is not null && IsBefore(known.Start, end) ? known.Start : end;
             if (IsBefore(at, gapEnd))
             {
-                using var gap = moment.Iterate(at, gapEnd);
+                using var gap = published.Iterate(at, gapEnd);
                 found = gap.Seek(at) ? gap.Key.ToArray() : null;
             }
 
             at = known?.End ?? end;
         }
 
-        Markers.Add(new DeletedRange(from, found ?? end, moment.Number), moment.State.Revision);
+        Markers.Add(new DeletedRange(from, found ?? end, published.Number), published.State.Revision);
         return found;
     }
 
@@ -80,15 +82,15 @@ internal sealed class Cursor(Moment moment, byte[] start, byte[] end, bool isWal
             var gapStart = known is not null && IsBefore(start, known.End) ? known.End : start;
             if (IsBefore(gapStart, at))
             {
-                using var gap = moment.Iterate(gapStart, at);
+                using var gap = published.Iterate(gapStart, at);
                 found = gap.SeekBefore(at) ? gap.Key.ToArray() : null;
             }
 
             at = known?.Start ?? start;
         }
 
-        var run = new DeletedRange(found is null ? start : [.. found, 0], before, moment.Number);
-        Markers.Add(run, moment.State.Revision);
+        var run = new DeletedRange(found is null ? start : [.. found, 0], before, published.Number);
+        Markers.Add(run, published.State.Revision);
         return found;
     }
 

@@ -117,13 +117,13 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
     /// Verifies a received database by reading every row, which makes RocksDB check and decompress every data block.
     /// </summary>
     /// <exception cref="EngineCorruptException">A block is damaged, or keys are missing.</exception>
-    private static void Verify(Moment received)
+    private static void Verify(PublishedRocksState received)
     {
         var start = Keys.Generation(0);
         var keys = 0L;
         var expected = received.State.KeyCount;
         var newest = Keys.Plain(received.State.Generation, Table.Newest, []);
-        using var cursor = received.Iterate(start, Keys.Generation(uint.MaxValue), isWalk: true);
+        using var cursor = received.Iterate(start, Keys.Generation(uint.MaxValue), isFullScan: true);
         for (var isAtKey = cursor.Seek(start); isAtKey; isAtKey = cursor.MoveNext())
         {
             keys += cursor.Key.StartsWith(newest) ? 1 : 0;

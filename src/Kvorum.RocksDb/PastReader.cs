@@ -4,7 +4,7 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>Reads a published state as of an earlier revision, by combining its newest rows and its history.</summary>
-internal readonly struct PastReader(Moment moment, long revision)
+internal readonly struct PastReader(PublishedRocksState published, long revision)
 {
     /// <summary>The key's last row in the history at or before the revision, if the key existed then.</summary>
     public bool TryGetOld(ReadOnlySpan<byte> key, out Row row)
@@ -14,20 +14,20 @@ internal readonly struct PastReader(Moment moment, long revision)
         // A tombstone stores -1 as its superseding revision, so it always fails this test.
         var exists = history.SeekLast() && BinaryPrimitives.ReadInt64LittleEndian(history.Value) > revision;
         row = exists
-            ? moment.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[Rows.HistoryPrefixBytes..]))
+            ? published.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[Rows.HistoryPrefixBytes..]))
             : default;
         return exists;
     }
 
     /// <summary>The history of one key up to the revision.</summary>
     public Cursor OpenHistory(ReadOnlySpan<byte> key) => new(
-        moment, Keys.HistoryStart(moment.State.Generation, key),
-        Keys.History(moment.State.Generation, key, new Revision(revision, int.MaxValue)));
+        published, Keys.HistoryStart(published.State.Generation, key),
+        Keys.History(published.State.Generation, key, new Revision(revision, int.MaxValue)));
 
     public void Scan<TVisitor>(in KeyRange range, RowReader reader, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        using var walk = new RowWalk(moment, range);
+        using var walk = new RowWalk(published, range);
         var run = NewRun();
         while (walk.MoveNext(revision, revision))
         {
@@ -59,8 +59,8 @@ internal readonly struct PastReader(Moment moment, long revision)
     public void ScanBackward<TVisitor>(in KeyRange range, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        using var newest = moment.OpenCursor(Table.Newest, range);
-        using var history = moment.OpenCursor(Table.History, range);
+        using var newest = published.OpenCursor(Table.Newest, range);
+        using var history = published.OpenCursor(Table.History, range);
         var run = NewRun();
         var hasNewest = newest.SeekLast();
         var old = history.SeekLast() ? Keys.KeyOfHistory(history.Key) : null;
@@ -77,7 +77,7 @@ internal readonly struct PastReader(Moment moment, long revision)
             {
                 run.End();
                 if (last.Main <= revision
-                    ? !visitor.Visit(moment.Reader.Read(key, newest.Value))
+                    ? !visitor.Visit(published.Reader.Read(key, newest.Value))
                     : TryGetOld(key, out var row) && !visitor.Visit(row))
                 {
                     return;
@@ -86,7 +86,7 @@ internal readonly struct PastReader(Moment moment, long revision)
 
             if (order <= 0)
             {
-                var isAtKey = history.SeekBefore(Keys.HistoryStart(moment.State.Generation, key));
+                var isAtKey = history.SeekBefore(Keys.HistoryStart(published.State.Generation, key));
                 old = isAtKey ? Keys.KeyOfHistory(history.Key) : null;
             }
 
@@ -96,5 +96,6 @@ internal readonly struct PastReader(Moment moment, long revision)
         run.End();
     }
 
-    private DeletedRun NewRun() => new(moment.Caches.DeletedKeys, revision, moment.State.Revision, stepsPerSearch: 4);
+    private DeletedRun NewRun() =>
+        new(published.Caches.DeletedKeys, revision, published.State.Revision, stepsPerSearch: 4);
 }

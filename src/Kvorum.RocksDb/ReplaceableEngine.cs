@@ -29,7 +29,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     /// </summary>
     private volatile bool _needsRows;
 
-    private Action<EngineCorruptException> _tell = static _ => { };
+    private Action<EngineCorruptException> _onCorruption = static _ => { };
     private long _bytesGoal = long.MaxValue;
 
     /// <param name="disk">The disk for received files. RocksDB itself always uses the real file system.</param>
@@ -82,7 +82,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         }
     }
 
-    public void DemandRoomFor(long bytes) => _engine.Demand(_engine.RoomBytes + bytes);
+    public void DemandRoomFor(long bytes) => _engine.EnsureFreeSpace(_engine.RequiredFreeBytes + bytes);
 
     public void ReceiveFiles(ByteSource source, Action<IEngine> accept) =>
         _transfer.Receive(source, FileFormat, accept);
@@ -149,7 +149,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         _engine.LimitWaste(bytesUsed);
     }
 
-    public void TellOfDamage(Action<EngineCorruptException> tell) => _engine.TellOfDamage(_tell = tell);
+    public void TellOfDamage(Action<EngineCorruptException> tell) => _engine.TellOfDamage(_onCorruption = tell);
 
     public void Clear()
     {
@@ -212,7 +212,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         _engine = _open();
         try
         {
-            _engine.TellOfDamage(_tell);
+            _engine.TellOfDamage(_onCorruption);
             _engine.LimitWaste(Interlocked.Read(ref _bytesGoal));
             switched();
         }

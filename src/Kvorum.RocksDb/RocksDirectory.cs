@@ -33,6 +33,6 @@ public static class RocksDirectory
         const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
         _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(path) : Directory.CreateDirectory(path, OwnerOnly);
         new FileSwitch(new FileDisk(), path).Finish();
-        DamageNote.Refuse(path);
+        CorruptionMarker.ThrowIfPresent(path);
     }
 }

@@ -26,7 +26,7 @@ public sealed partial class RocksEngine
     private DataSizes _stagedSizes;
 
     /// <summary>The state that is being counted, and the key at which the count continues.</summary>
-    private (Moment Moment, byte[] Next)? _count;
+    private (PublishedRocksState Moment, byte[] Next)? _count;
 
     private long _bytesGoal = long.MaxValue;
 
@@ -57,7 +57,7 @@ public sealed partial class RocksEngine
 
     internal bool IsMerging => _reclaimer.IsBusy;
 
-    internal long RoomBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
+    internal long RequiredFreeBytes => _buffersBytesMax + Math.Min(BytesUsed, MergedBytesMax);
 
     public void UseClusterVersion(int version) => _mayStoreSizes = version >= ClusterVersion.Unattended;
 
@@ -80,7 +80,7 @@ public sealed partial class RocksEngine
         return Math.Min(revision, Revision);
     }
 
-    internal void Demand(long needed)
+    internal void EnsureFreeSpace(long needed)
     {
         const int noSpace = 28; // ENOSPC
         var free = DiskSpace.Of(_path).FreeBytes;
@@ -131,9 +131,9 @@ public sealed partial class RocksEngine
         }
 
         _sizes = _count is null ? default : _sizes;
-        _count ??= (NewMoment(_newest.State, _newest.Number), Keys.Plain(_generation, Table.Newest, []));
-        var (moment, next) = _count.Value;
-        using (var cursor = moment.Iterate(next, Keys.Plain(_generation, Table.Superseded + 1, [])))
+        _count ??= (NewPublishedState(_newest.State, _newest.Number), Keys.Plain(_generation, Table.Newest, []));
+        var (published, next) = _count.Value;
+        using (var cursor = published.Iterate(next, Keys.Plain(_generation, Table.Superseded + 1, [])))
         {
             var isAtKey = cursor.Seek(next);
             for (var rows = 0; isAtKey && rows < CountedRowsMax; rows++)
@@ -146,13 +146,13 @@ public sealed partial class RocksEngine
 
                 _sizes = Keys.TableOf(cursor.Key) is Table.Newest
                     ? _sizes.Plus(DataSizes.Of(cursor.Key.Length - Keys.PrefixBytes, cursor.Value), 0)
-                    : _sizes.Plus(0, WorkEntry.Bytes(_database, cursor, moment.Reads));
+                    : _sizes.Plus(0, WorkEntry.Bytes(_database, cursor, published.Reads));
                 isAtKey = cursor.MoveNext();
             }
 
             if (isAtKey)
             {
-                _count = (moment, cursor.Key.ToArray());
+                _count = (published, cursor.Key.ToArray());
                 return true;
             }
         }
@@ -164,7 +164,7 @@ public sealed partial class RocksEngine
 
     private void EndCount()
     {
-        _count?.Moment.LetGo();
+        _count?.Moment.Release();
         _count = null;
     }
 
@@ -180,7 +180,7 @@ public sealed partial class RocksEngine
         // Compact for deletion markers only if the disk can hold a second copy, because a backup may pin all old files.
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
         {
-            var needed = RoomBytes + BytesUsed;
+            var needed = RequiredFreeBytes + BytesUsed;
             if (Volatile.Read(ref _freeBytes) >= needed && DiskSpace.Of(_path).FreeBytes >= needed)
             {
                 return true;
@@ -194,7 +194,7 @@ public sealed partial class RocksEngine
 
         var free = Volatile.Read(ref _freeBytes);
         var used = BytesUsed;
-        var weighted = DataBytes < used / 2 ? used * 2 : free < RoomBytes ? used : used / 3 * 2;
+        var weighted = DataBytes < used / 2 ? used * 2 : free < RequiredFreeBytes ? used : used / 3 * 2;
         var isDue = ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && used > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && weighted > Volatile.Read(ref _bytesGoal));
@@ -212,16 +212,16 @@ public sealed partial class RocksEngine
     private void ChooseCompression()
     {
         var limit = Volatile.Read(ref _bytesGoal); // long.MaxValue means that the disk has not been measured yet.
-        var hasRoom = _sizes.Total < Math.Min(limit, _reclaimAboveBytes) / 4;
-        var isDue = hasRoom ? limit < long.MaxValue && _database.IsLastLevelFast is null
+        var hasSpace = _sizes.Total < Math.Min(limit, _reclaimAboveBytes) / 4;
+        var isDue = hasSpace ? limit < long.MaxValue && _database.IsLastLevelFast is null
             : _database.IsLastLevelFast is true;
 
         // The change writes an options file, and a failed write stops the node. Require little free space for
         // Zstandard, which a nearly full disk needs most.
-        var freeBytesMin = hasRoom ? _buffersBytesMax : 1 << 20;
+        var freeBytesMin = hasSpace ? _buffersBytesMax : 1 << 20;
         if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
         {
-            _database.CompressLastLevel(isZstandard: !hasRoom);
+            _database.CompressLastLevel(isZstandard: !hasSpace);
         }
     }
 }

@@ -42,7 +42,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// </summary>
     private readonly TableLoader[] _loaders;
 
-    private Moment _newest;
+    private PublishedRocksState _newest;
     private ScanCaches _caches;
     private ChangeIndex _index;
 
@@ -97,7 +97,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             _index = new ChangeIndex(database, _generation);
             _index.Open(state.Revision, _batch);
             DropOtherGenerations();
-            _newest = NewMoment(state, number: 1);
+            _newest = NewPublishedState(state, number: 1);
             _trimming = NativeHeap.StartTrimming();
         }
         catch
@@ -126,14 +126,14 @@ public sealed partial class RocksEngine : IDeltaEngine
         {
             var now = Environment.TickCount64;
             var newest = Newest;
-            if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && newest.TryHold())
+            if (now - Volatile.Read(ref _measuredAt) >= MeasureInterval && newest.TryAddReference())
             {
                 var fileBytes = _database.Property("rocksdb.live-sst-files-size");
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
                 _bytesUsed = fileBytes + _bufferedBytes;
                 MeasureCompression(fileBytes);
                 _database.ReportBackgroundError(); // Checked here because even an idle node polls the size.
-                newest.LetGo();
+                newest.Release();
                 Volatile.Write(ref _measuredAt, now);
             }
 
@@ -149,7 +149,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         ? field
         : field = new RowReader(_generation, OpenStaged, _staging.TryCopy);
 
-    internal Moment Newest => Volatile.Read(ref _newest);
+    internal PublishedRocksState Newest => Volatile.Read(ref _newest);
 
     /// <summary>Opens the engine in a directory, which is created if it is missing.</summary>
     /// <exception cref="RocksMissingException">RocksDB is not installed; the message names the package.</exception>
@@ -162,7 +162,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
-        RocksLibrary.Demand();
+        RocksLibrary.EnsureLoaded();
         RocksDirectory.Prepare(path);
         var database = new Database(path, options);
         RocksEngine? engine = null;
@@ -171,14 +171,14 @@ public sealed partial class RocksEngine : IDeltaEngine
             engine = new RocksEngine(path, database, options);
             if (identity is { } owner)
             {
-                engine.Demand(owner);
+                engine.EnsureOwner(owner);
             }
 
             return engine;
         }
         catch when (engine is null)
         {
-            database.LetGo();
+            database.Release();
             throw;
         }
         catch
@@ -193,9 +193,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// <summary>
     /// Ensures free disk space for the write buffers and a compaction, because RocksDB stops once the disk is full.
     /// </summary>
-    public void DemandRoom() => Demand(RoomBytes);
+    public void DemandRoom() => EnsureFreeSpace(RequiredFreeBytes);
 
-    public void DemandRoomToFlush() => Demand(Volatile.Read(ref _bufferedBytes));
+    public void DemandRoomToFlush() => EnsureFreeSpace(Volatile.Read(ref _bufferedBytes));
 
     public bool TryGetNewest(ReadOnlySpan<byte> key, out Row row)
     {
@@ -215,31 +215,31 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header)
     {
-        var (place, before) = Supersede(key, header.Mod);
+        var (storedKey, before) = Supersede(key, header.Mod);
         if (before is null)
         {
             _keyCount++;
-            _caches.OnCreated(place, header.Mod.Main);
+            _caches.OnCreated(storedKey, header.Mod.Main);
         }
 
-        PutNewest(place, WriteRow(ref _row, key, value, header, isLoaded: false), isNew: before is null);
+        PutNewest(storedKey, WriteRow(ref _row, key, value, header, isLoaded: false), isNew: before is null);
     }
 
     public void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header)
     {
-        var (place, before) = Supersede(key, header.Mod, isExtended: true);
+        var (storedKey, before) = Supersede(key, header.Mod, isExtended: true);
         Invariant.Holds(before is not null, "A delta follows a value.");
-        PutNewest(place, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta), isNew: false);
+        PutNewest(storedKey, Rows.WriteDelta(ref _row, header, Rows.ChainStart(before), delta), isNew: false);
     }
 
     public void Delete(ReadOnlySpan<byte> key, Revision revision)
     {
-        var (place, before) = Supersede(key, revision, isDelete: true);
+        var (storedKey, before) = Supersede(key, revision, isDelete: true);
         Invariant.Holds(before is not null, "Only a key that exists is deleted.");
-        _staging.Delete(place);
+        _staging.Delete(storedKey);
         _keyCount--;
         _reclaimer.Markers++;
-        _caches.OnDeleted(place, revision.Main);
+        _caches.OnDeleted(storedKey, revision.Main);
         AddTombstone(isLoaded: false, key, revision);
     }
 
@@ -284,7 +284,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     public LogIndex Flush()
     {
         var newest = Newest;
-        if (!newest.TryHold())
+        if (!newest.TryAddReference())
         {
             // Another publish came in between, or the engine is closed.
             ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
@@ -298,7 +298,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         }
         finally
         {
-            newest.LetGo();
+            newest.Release();
         }
     }
 
@@ -307,7 +307,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         while (true)
         {
             var newest = Newest;
-            if (newest.TryHold())
+            if (newest.TryAddReference())
             {
                 return new RocksView(newest);
             }
@@ -330,15 +330,15 @@ public sealed partial class RocksEngine : IDeltaEngine
         Array.ForEach(_loaders, loader => loader.Dispose());
         _staging.Dispose();
         _batch.Dispose();
-        _newest.LetGo();
-        _database.LetGo();
+        _newest.Release();
+        _database.Release();
     }
 
-    private void Demand(EngineIdentity owner)
+    private void EnsureOwner(EngineIdentity owner)
     {
         if (_database.Get(_database.NewestReads, Keys.Identity) is { Length: > 0 } stored)
         {
-            owner.Demand(stored, _path);
+            owner.EnsureMatches(stored, _path);
         }
         else
         {
@@ -350,11 +350,11 @@ public sealed partial class RocksEngine : IDeltaEngine
     private void Enter(in EngineState state)
     {
         var before = _newest;
-        Volatile.Write(ref _newest, NewMoment(state, before.Number + 1));
-        before.LetGo();
+        Volatile.Write(ref _newest, NewPublishedState(state, before.Number + 1));
+        before.Release();
     }
 
-    private Moment NewMoment(in EngineState state, long number) =>
+    private PublishedRocksState NewPublishedState(in EngineState state, long number) =>
         new(_database, state, _caches) { Number = number, IndexedFrom = _index.From };
 
     private IForwardCursor OpenStaged(byte[] start, byte[] end) => _staging.Merge(_database.Iterate(start, end), end);
@@ -374,10 +374,10 @@ public sealed partial class RocksEngine : IDeltaEngine
         return Rows.WriteSeparate(ref buffer, header, value.Length);
     }
 
-    private void PutNewest(byte[] place, ReadOnlySpan<byte> row, bool isNew)
+    private void PutNewest(byte[] storedKey, ReadOnlySpan<byte> row, bool isNew)
     {
-        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(place.Length - Keys.PrefixBytes, row), 0);
-        _staging.Put(place, row, isNew);
+        _stagedSizes = _stagedSizes.Plus(DataSizes.Of(storedKey.Length - Keys.PrefixBytes, row), 0);
+        _staging.Put(storedKey, row, isNew);
     }
 
     /// <summary>
@@ -388,9 +388,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     {
         if (_foundKey is null || !_foundKey.AsSpan(Keys.PrefixBytes).SequenceEqual(key))
         {
-            var place = Keys.Plain(_generation, Table.Newest, key);
-            _foundRow = _staging.Get(place);
-            _foundKey = place;
+            var storedKey = Keys.Plain(_generation, Table.Newest, key);
+            _foundRow = _staging.Get(storedKey);
+            _foundKey = storedKey;
         }
 
         return _foundRow;
@@ -403,7 +403,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         Invariant.Holds(
             IsLoading || revision.Main > _newest.State.Revision, "A staged revision is above the published one.");
         var before = Find(key);
-        var place = _foundKey;
+        var storedKey = _foundKey;
         _foundKey = null;
         _index.Add(_staging.Batch, key, revision, isDelete);
         if (before is not null)
@@ -412,7 +412,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             AddHistory(isLoaded: false, key, before, revision, isExtended);
         }
 
-        return (place, before);
+        return (storedKey, before);
     }
 
     /// <summary>Adds a row that was superseded at <paramref name="since"/> to the history.</summary>
@@ -422,14 +422,17 @@ public sealed partial class RocksEngine : IDeltaEngine
     private void AddHistory(
         bool isLoaded, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended)
     {
-        var place = Keys.History(_generation, key, Rows.Header(stored).Mod);
-        Store(isLoaded, place, Rows.WriteHistory(ref _historyRow, since.Main, stored), isRead: isExtended);
-        _caches.MarkersOf(Table.History).OnCreated(place, since.Main);
+        var storedKey = Keys.History(_generation, key, Rows.Header(stored).Mod);
+        Store(isLoaded, storedKey, Rows.WriteHistory(ref _historyRow, since.Main, stored), isRead: isExtended);
+        _caches.MarkersOf(Table.History).OnCreated(storedKey, since.Main);
         if (!isExtended)
         {
             var isChain = Rows.IsDelta(stored);
-            byte[] places = isChain ? [.. Keys.History(_generation, key, Rows.ChainStart(stored)), .. place] : place;
-            AddWork(isLoaded, since, isChain ? Obsolete.Chain : Obsolete.Row, places, DataSizes.Of(key.Length, stored));
+            byte[] storedKeys = isChain
+                ? [.. Keys.History(_generation, key, Rows.ChainStart(stored)), .. storedKey]
+                : storedKey;
+            AddWork(
+                isLoaded, since, isChain ? Obsolete.Chain : Obsolete.Row, storedKeys, DataSizes.Of(key.Length, stored));
         }
     }
 
@@ -438,37 +441,37 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// </summary>
     private void AddTombstone(bool isLoaded, ReadOnlySpan<byte> key, Revision revision)
     {
-        var place = Keys.History(_generation, key, revision);
+        var storedKey = Keys.History(_generation, key, revision);
         var row = Rows.Write(ref _row, new RowHeader(revision, 0, 0, 0, IsTombstone: true), default);
-        Store(isLoaded, place, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
-        _caches.MarkersOf(Table.History).OnCreated(place, revision.Main);
+        Store(isLoaded, storedKey, Rows.WriteHistory(ref _historyRow, Rows.Tombstone, row));
+        _caches.MarkersOf(Table.History).OnCreated(storedKey, revision.Main);
         var since = new Revision(revision.Main + 1, revision.Sub);
-        AddWork(isLoaded, since, Obsolete.Tombstone, place, DataSizes.Of(key.Length, row));
+        AddWork(isLoaded, since, Obsolete.Tombstone, storedKey, DataSizes.Of(key.Length, row));
     }
 
     /// <summary>
     /// Adds an entry to compaction's work list. It includes the size if allowed, so that dropping the row needs no
     /// read.
     /// </summary>
-    private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] places, long bytes)
+    private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] storedKeys, long bytes)
     {
         _stagedSizes = _stagedSizes.Plus(0, bytes);
         if (_mayStoreSizes)
         {
-            places = [.. places, 0, 0, 0, 0];
+            storedKeys = [.. storedKeys, 0, 0, 0, 0];
             kind |= Obsolete.Sized;
-            BinaryPrimitives.WriteUInt32LittleEndian(places.AsSpan(^sizeof(uint)), (uint)bytes);
+            BinaryPrimitives.WriteUInt32LittleEndian(storedKeys.AsSpan(^sizeof(uint)), (uint)bytes);
         }
 
         var entry = Keys.Superseded(_generation, since, kind);
         if (!isLoaded && (kind & Obsolete.Tombstone) != 0)
         {
             // Defer this entry, because its key is not adjacent to that of the deleted row's entry.
-            _staging.PutLater(entry, places);
+            _staging.PutLater(entry, storedKeys);
         }
         else
         {
-            Store(isLoaded, entry, places);
+            Store(isLoaded, entry, storedKeys);
         }
     }
 

@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.RocksDb;
 
 /// <summary>A view of a <see cref="RocksEngine"/>, which holds a reference to one published state.</summary>
-internal sealed class RocksView(Moment moment) : IEngineView
+internal sealed class RocksView(PublishedRocksState published) : IEngineView
 {
-    private Moment? _moment = moment;
+    private PublishedRocksState? _published = published;
 
     public LogIndex Applied => Open.State.Applied;
 
@@ -17,11 +17,11 @@ internal sealed class RocksView(Moment moment) : IEngineView
     /// <summary>The number of rows read by history scans. Tests use it to check their cost.</summary>
     internal long HistorySteps { get; private set; }
 
-    private Moment Open
+    private PublishedRocksState Open
     {
         get
         {
-            var open = _moment;
+            var open = _published;
             ObjectDisposedException.ThrowIf(open is null, this);
             return open;
         }
@@ -45,7 +45,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Check(atRevision);
-        using var values = new ValueCursor(open, range, isWalk: false);
+        using var values = new ValueCursor(open, range, isFullScan: false);
         var reader = open.Reader.InOrder(values);
         if (atRevision == open.State.Revision)
         {
@@ -85,7 +85,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         where TVisitor : IRowVisitor, allows ref struct
     {
         var steps = long.MaxValue;
-        ScanHistory(KeyRange.From(default), 0, isWalk: true, ref steps, ref visitor);
+        ScanHistory(KeyRange.From(default), 0, isFullScan: true, ref steps, ref visitor);
     }
 
     public void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
@@ -98,7 +98,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
     public bool TryScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
-        ScanHistory(range, fromRevision, isWalk: false, ref steps, ref visitor);
+        ScanHistory(range, fromRevision, isFullScan: false, ref steps, ref visitor);
         return steps >= 0;
     }
 
@@ -142,7 +142,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         return open.State.Revision;
     }
 
-    public void Dispose() => Interlocked.Exchange(ref _moment, null)?.LetGo();
+    public void Dispose() => Interlocked.Exchange(ref _published, null)?.Release();
 
     /// <summary>Visits the newest rows, starting at the cursor's position.</summary>
     internal static void ScanNewest<TVisitor>(
@@ -155,13 +155,14 @@ internal sealed class RocksView(Moment moment) : IEngineView
         }
     }
 
-    private static byte[]? GetNewest(Moment open, ReadOnlySpan<byte> key) =>
+    private static byte[]? GetNewest(PublishedRocksState open, ReadOnlySpan<byte> key) =>
         open.Database.Get(open.Reads, Keys.Plain(open.State.Generation, Table.Newest, key));
 
     /// <returns>
     /// False if the change is at the compacted revision, and a later change in that revision superseded it.
     /// </returns>
-    private static bool TryGetChange(Moment open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
+    private static bool TryGetChange(
+        PublishedRocksState open, ReadOnlySpan<byte> key, Revision revision, bool isDelete, out Row row)
     {
         var isCompacted = revision.Main == open.State.Compacted;
         var newest = isDelete && !isCompacted ? null : GetNewest(open, key);
@@ -194,13 +195,13 @@ internal sealed class RocksView(Moment moment) : IEngineView
     /// </summary>
     /// <param name="steps">The remaining row budget. It becomes negative if the scan stops for lack of budget.</param>
     private void ScanHistory<TVisitor>(
-        in KeyRange range, long fromRevision, bool isWalk, ref long steps, ref TVisitor visitor)
+        in KeyRange range, long fromRevision, bool isFullScan, ref long steps, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct
     {
         var open = Open;
         var compacted = open.State.Compacted;
-        using var walk = new RowWalk(open, range, isWalk);
-        using var values = new ValueCursor(open, range, isWalk);
+        using var walk = new RowWalk(open, range, isFullScan);
+        using var values = new ValueCursor(open, range, isFullScan);
         var reader = open.Reader.InOrder(values);
 
         // A tombstone at the compacted revision is visible unless the same revision put the key again, so hold it back
@@ -245,7 +246,7 @@ internal sealed class RocksView(Moment moment) : IEngineView
         HistorySteps += walk.Steps;
     }
 
-    private Moment Check(long atRevision)
+    private PublishedRocksState Check(long atRevision)
     {
         var open = Open;
         ArgumentOutOfRangeException.ThrowIfGreaterThan(atRevision, open.State.Revision);

@@ -29,13 +29,16 @@ internal sealed class RowWalk : IDisposable
     private bool _hasNewest;
     private bool _isAtHistory;
 
-    /// <param name="isWalk">Whether this is a full scan, which reads ahead and does not fill the block cache.</param>
+    /// <param name="isFullScan">
+    /// Whether this is a full scan, which reads ahead and does not fill the block cache.
+    /// </param>
     /// <param name="firstRevision">For the range's first key, versions before this revision may be skipped.</param>
-    public RowWalk(Moment moment, in KeyRange range, bool isWalk = false, Revision firstRevision = default)
+    public RowWalk(
+        PublishedRocksState published, in KeyRange range, bool isFullScan = false, Revision firstRevision = default)
     {
-        _generation = moment.State.Generation;
-        _history = moment.OpenCursor(Table.History, range, isWalk);
-        _newest = moment.OpenCursor(Table.Newest, range, isWalk);
+        _generation = published.State.Generation;
+        _history = published.OpenCursor(Table.History, range, isFullScan);
+        _newest = published.OpenCursor(Table.Newest, range, isFullScan);
         _sought = Keys.History(_generation, range.Start, firstRevision);
     }
 

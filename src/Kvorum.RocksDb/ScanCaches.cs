@@ -9,7 +9,9 @@ internal sealed class ScanCaches(long revision)
 {
     private const int DeletesPerProbe = 1_024;
 
-    /// <summary>Ranges of stored keys that have only deletion markers, since a <see cref="Moment.Number"/>.</summary>
+    /// <summary>
+    /// Ranges of stored keys that have only deletion markers, since a <see cref="PublishedRocksState.Number"/>.
+    /// </summary>
     private readonly DeletedRanges _newestMarkers = new(), _historyMarkers = new();
 
     /// <summary>The lowest deleted key and the number of deletes since the last <see cref="Probe"/>.</summary>
@@ -24,31 +26,33 @@ internal sealed class ScanCaches(long revision)
 
     public DeletedRanges MarkersOf(Table table) => table is Table.Newest ? _newestMarkers : _historyMarkers;
 
-    /// <param name="place">The stored key of the newest row.</param>
-    public void OnCreated(byte[] place, long revision)
+    /// <param name="storedKey">The stored key of the newest row.</param>
+    public void OnCreated(byte[] storedKey, long revision)
     {
-        Counter.Record(place.AsSpan(Keys.PrefixBytes), revision, isCreated: true);
-        DeletedKeys.OnCreated(place.AsSpan(Keys.PrefixBytes), revision);
-        _newestMarkers.OnCreated(place, revision);
+        Counter.Record(storedKey.AsSpan(Keys.PrefixBytes), revision, isCreated: true);
+        DeletedKeys.OnCreated(storedKey.AsSpan(Keys.PrefixBytes), revision);
+        _newestMarkers.OnCreated(storedKey, revision);
     }
 
     /// <inheritdoc cref="OnCreated"/>
-    public void OnDeleted(byte[] place, long revision)
+    public void OnDeleted(byte[] storedKey, long revision)
     {
-        Counter.Record(place.AsSpan(Keys.PrefixBytes), revision, isCreated: false);
-        var lowest = _deletes.Lowest is { } other && other.AsSpan().SequenceCompareTo(place) < 0 ? other : place;
+        Counter.Record(storedKey.AsSpan(Keys.PrefixBytes), revision, isCreated: false);
+        var lowest = _deletes.Lowest is { } other && other.AsSpan().SequenceCompareTo(storedKey) < 0
+            ? other
+            : storedKey;
         _deletes = (lowest, _deletes.Count + 1);
     }
 
     /// <summary>
     /// After many deletes, scans and caches the run of markers at the lowest deleted key, so that no request has to.
     /// </summary>
-    public void Probe(Moment moment)
+    public void Probe(PublishedRocksState published)
     {
         if (_deletes is ({ } lowest, >= DeletesPerProbe))
         {
             _deletes = default;
-            using var cursor = moment.OpenCursor(Table.Newest, KeyRange.From(lowest.AsSpan(Keys.PrefixBytes)));
+            using var cursor = published.OpenCursor(Table.Newest, KeyRange.From(lowest.AsSpan(Keys.PrefixBytes)));
             cursor.SeekFirst();
         }
     }

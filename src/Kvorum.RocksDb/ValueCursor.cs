@@ -6,17 +6,17 @@ namespace Kvorum.RocksDb;
 /// Fetches a scan's large values, which are stored in the same order as its rows. Advancing an iterator is cheaper than
 /// a point lookup, but seeking costs more, because it reads a block from every level.
 /// </summary>
-/// <param name="isWalk">
+/// <param name="isFullScan">
 /// Whether the scan reads nearly all versions, so that it rarely skips a value. Other scans switch to point lookups at
 /// the first gap, to avoid decompressing old versions that they do not need.
 /// </param>
-internal sealed class ValueCursor(Moment moment, KeyRange range, bool isWalk) : IDisposable
+internal sealed class ValueCursor(PublishedRocksState published, KeyRange range, bool isFullScan) : IDisposable
 {
     /// <summary>The iterator's skip limit, so that a run of deleted values also counts as a gap.</summary>
     private const int SkipsMax = 8;
 
-    private readonly int _stepsMax = isWalk ? 4 : 1;
-    private readonly byte[] _end = Keys.Bounds(moment.State.Generation, Table.Values, range).End;
+    private readonly int _stepsMax = isFullScan ? 4 : 1;
+    private readonly byte[] _end = Keys.Bounds(published.State.Generation, Table.Values, range).End;
     private Iterator? _cursor;
     private bool _hasMoved;
     private bool _isAtKey;
@@ -33,8 +33,8 @@ internal sealed class ValueCursor(Moment moment, KeyRange range, bool isWalk) : 
             return null;
         }
 
-        var maySeek = isWalk || _cursor is null;
-        _cursor ??= moment.Iterate(stored, _end, SkipsMax, isWalk);
+        var maySeek = isFullScan || _cursor is null;
+        _cursor ??= published.Iterate(stored, _end, SkipsMax, isFullScan);
         for (var steps = 0; _isAtKey && steps < _stepsMax && _cursor.Key.SequenceCompareTo(stored) < 0; steps++)
         {
             _isAtKey = _cursor.MoveNext();

@@ -14,9 +14,9 @@ internal static class WorkEntry
             return BinaryPrimitives.ReadUInt32LittleEndian(entry.Value[^sizeof(uint)..]);
         }
 
-        var place = kind == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
-        return database.Get(reads, place) is { } stored
-            ? DataSizes.Of(Keys.HistoryKeyLength(place), stored.AsSpan(Rows.HistoryHeaderBytes - Rows.HeaderBytes))
+        var storedKey = kind == Obsolete.Chain ? entry.Value[(entry.Value.Length / 2)..] : entry.Value;
+        return database.Get(reads, storedKey) is { } stored
+            ? DataSizes.Of(Keys.HistoryKeyLength(storedKey), stored.AsSpan(Rows.HistoryHeaderBytes - Rows.HeaderBytes))
             : 0;
     }
 

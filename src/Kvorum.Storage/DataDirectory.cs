@@ -41,7 +41,7 @@ public sealed class DataDirectory : IDisposable
     private readonly IDisk _disk;
     private readonly IDisposable _lock;
     private readonly Lock _saving = new();
-    private LogMarks _marks;
+    private WalStateFlags _walState;
     private volatile int _requiredVersion = 1;
 
     /// <summary>The identity, replaced only after the new one is durable. Readers never wait for that write.</summary>
@@ -81,10 +81,10 @@ public sealed class DataDirectory : IDisposable
     /// Whether the directory once had a log but now has no segment, so that the node has lost its entries and vote.
     /// </summary>
     public bool HasLostLog =>
-        _marks.HasLog && !_disk.List(WalPath).Any(name => WalSegment.TryParseName(name, out _));
+        _walState.HasLog && !_disk.List(WalPath).Any(name => WalSegment.TryParseName(name, out _));
 
     /// <summary>Whether damage was seen by an earlier process, or its repair was not finished.</summary>
-    public bool IsLogDamaged => _marks.IsDamaged;
+    public bool IsLogDamaged => _walState.IsDamaged;
 
     /// <summary>The cluster version that a build must support to open this directory. Any thread.</summary>
     public int RequiredVersion => _requiredVersion;
@@ -166,7 +166,7 @@ public sealed class DataDirectory : IDisposable
     {
         lock (_saving)
         {
-            WriteIdentity(identity, _marks);
+            WriteIdentity(identity, _walState);
             Identity = identity;
         }
     }
@@ -187,7 +187,7 @@ public sealed class DataDirectory : IDisposable
                 return false;
             }
 
-            WriteIdentity(Identity, _marks, version);
+            WriteIdentity(Identity, _walState, version);
             _requiredVersion = version;
             return true;
         }
@@ -216,16 +216,16 @@ public sealed class DataDirectory : IDisposable
     /// </summary>
     public void RememberLog()
     {
-        if (!_marks.HasLog)
+        if (!_walState.HasLog)
         {
-            Mark(_marks with { HasLog = true });
+            SaveWalState(_walState with { HasLog = true });
         }
     }
 
     /// <summary>
     /// Durably marks the log as corrupt, so that the next startup repairs it. Any thread may call it.
     /// </summary>
-    public void RememberDamage() => Mark(_marks with { IsDamaged = true, HasLog = true });
+    public void RememberDamage() => SaveWalState(_walState with { IsDamaged = true, HasLog = true });
 
     /// <summary>
     /// Saves a human-readable reason for giving up the vote. Call it first, so that the reason survives a crash in
@@ -258,7 +258,7 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Durably clears the flag that marks the log as corrupt.</summary>
-    public void ForgetDamage() => Mark(_marks with { IsDamaged = false });
+    public void ForgetDamage() => SaveWalState(_walState with { IsDamaged = false });
 
     /// <summary>
     /// Replaces the corrupt log with the complete, durable one in <see cref="MendedWalPath"/>, and keeps the corrupt
@@ -274,7 +274,7 @@ public sealed class DataDirectory : IDisposable
         }
 
         _disk.SyncDirectory(Path);
-        Mark(_marks with { IsMended = true });
+        SaveWalState(_walState with { IsMended = true });
         FinishMending();
     }
 
@@ -284,7 +284,7 @@ public sealed class DataDirectory : IDisposable
     /// </summary>
     public void FinishMending()
     {
-        if (!_marks.IsMended)
+        if (!_walState.IsMended)
         {
             return;
         }
@@ -317,7 +317,7 @@ public sealed class DataDirectory : IDisposable
             _disk.SyncDirectory(MendedWalPath);
         }
 
-        Mark(_marks with { IsMended = false, IsDamaged = false, HasLog = true });
+        SaveWalState(_walState with { IsMended = false, IsDamaged = false, HasLog = true });
     }
 
     /// <summary>
@@ -385,14 +385,14 @@ public sealed class DataDirectory : IDisposable
         IsNew = true;
     }
 
-    private static NodeIdentity ReadIdentity(IDisk disk, string path, out LogMarks marks, out int version)
+    private static NodeIdentity ReadIdentity(IDisk disk, string path, out WalStateFlags state, out int version)
     {
         using var file = disk.Open(path, create: false);
         var length = file.Length;
         var bytes = new byte[Math.Min(length, IdentityFile.BytesMax + 1)];
         version = file.Read(bytes, 0) == length ? IdentityFile.VersionOf(bytes) : 0;
         CheckVersion(path, version, IdentityFile.VersionMax);
-        return version > 0 && IdentityFile.TryRead(bytes, out var identity, out marks)
+        return version > 0 && IdentityFile.TryRead(bytes, out var identity, out state)
             ? identity
             : throw new DataDirectoryException(
                 $"{path}: the identity file is damaged ({length} bytes, checksum mismatch). {Remedy}");
@@ -400,7 +400,7 @@ public sealed class DataDirectory : IDisposable
 
     private void ReadIdentity(ulong clusterId, NodeId node)
     {
-        Identity = ReadIdentity(_disk, Combine(IdentityName), out _marks, out var version);
+        Identity = ReadIdentity(_disk, Combine(IdentityName), out _walState, out var version);
         _requiredVersion = version;
         if (Identity.ClusterId != clusterId || Identity.Node != node)
         {
@@ -419,23 +419,23 @@ public sealed class DataDirectory : IDisposable
         _disk.SyncDirectory(WalPath);
     }
 
-    private void Mark(LogMarks marks)
+    private void SaveWalState(WalStateFlags state)
     {
         lock (_saving)
         {
-            if (marks != _marks)
+            if (state != _walState)
             {
-                WriteIdentity(Identity, marks);
-                _marks = marks;
+                WriteIdentity(Identity, state);
+                _walState = state;
             }
         }
     }
 
-    private void WriteIdentity(NodeIdentity identity, LogMarks marks, int? version = null)
+    private void WriteIdentity(NodeIdentity identity, WalStateFlags state, int? version = null)
     {
         using (var file = _disk.Open(Combine(TemporaryIdentityName), create: true))
         {
-            var bytes = IdentityFile.Write(identity, marks, version ?? _requiredVersion);
+            var bytes = IdentityFile.Write(identity, state, version ?? _requiredVersion);
             file.SetLength(0);
             file.Write(bytes, 0);
             file.Sync();

@@ -40,15 +40,15 @@ internal static class IdentityFile
 
     private static ReadOnlySpan<byte> Magic => "KVIDENT1"u8;
 
-    public static byte[] Write(NodeIdentity identity, LogMarks marks, int version = 1)
+    public static byte[] Write(NodeIdentity identity, WalStateFlags state, int version = 1)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(identity.Peers.Count, PeersMax);
         var bytes = new byte[HeaderBytes + identity.Peers.Count * PeerBytes];
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(VersionAt), version);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(LengthAt), (uint)bytes.Length);
-        var flags = (identity.MayVote ? MayVoteFlag : 0) | (marks.HasLog ? HasLogFlag : 0)
-            | (marks.IsDamaged ? IsDamagedFlag : 0) | (marks.IsMended ? IsMendedFlag : 0);
+        var flags = (identity.MayVote ? MayVoteFlag : 0) | (state.HasLog ? HasLogFlag : 0)
+            | (state.IsDamaged ? IsDamagedFlag : 0) | (state.IsMended ? IsMendedFlag : 0);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(FlagsAt), flags);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(ClusterAt), identity.ClusterId);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(NodeAt), identity.Node.Value);
@@ -83,10 +83,10 @@ internal static class IdentityFile
     }
 
     public static bool TryRead(
-        ReadOnlySpan<byte> input, [NotNullWhen(true)] out NodeIdentity? identity, out LogMarks marks)
+        ReadOnlySpan<byte> input, [NotNullWhen(true)] out NodeIdentity? identity, out WalStateFlags state)
     {
         identity = null;
-        marks = default;
+        state = default;
         if (input.Length is < HeaderBytes or > BytesMax || VersionOf(input) is < 1 or > VersionMax)
         {
             return false;
@@ -100,7 +100,7 @@ internal static class IdentityFile
         }
 
         var flags = BinaryPrimitives.ReadUInt32LittleEndian(input[FlagsAt..]);
-        marks = new LogMarks(
+        state = new WalStateFlags(
             (flags & HasLogFlag) != 0, (flags & IsDamagedFlag) != 0, (flags & IsMendedFlag) != 0);
         identity = new NodeIdentity(
             BinaryPrimitives.ReadUInt64LittleEndian(input[ClusterAt..]),
@@ -135,4 +135,4 @@ internal static class IdentityFile
 /// <param name="IsMended">
 /// Whether a repaired log is replacing the corrupt one. The next startup must complete the replacement.
 /// </param>
-internal readonly record struct LogMarks(bool HasLog, bool IsDamaged, bool IsMended);
+internal readonly record struct WalStateFlags(bool HasLog, bool IsDamaged, bool IsMended);

@@ -20,20 +20,20 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     public const int NodesMax = 9;
 
     private static readonly TimeSpan LeaderWaitMax = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvorum-test-");
     private readonly TestNetwork _network;
     private readonly Action<KvorumOptions>? _configure;
     private readonly ILoggerFactory _loggers;
-    private readonly Random _chance;
+    private readonly Random _random;
 
     private KvorumTestCluster(int nodes, int seed, Action<KvorumOptions>? configure, ILoggerFactory loggers)
     {
         Seed = seed;
         _configure = configure;
         _loggers = loggers;
-        _chance = new Random(seed);
+        _random = new Random(seed);
         _network = new TestNetwork(nodes, seed, _directory);
     }
 
@@ -184,7 +184,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     {
         foreach (var link in _network.Links)
         {
-            link.Mend();
+            link.Heal();
         }
     }
 
@@ -194,7 +194,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     {
         KvorumTestNode[] running = [.. Nodes.Where(node => node.IsRunning)];
         return running.Length > 0
-            ? running[_chance.Next(running.Length)]
+            ? running[_random.Next(running.Length)]
             : throw new InvalidOperationException("No node is running.");
     }
 
@@ -215,7 +215,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
                 return leader;
             }
 
-            await Task.Delay(LookInterval, cancel).ConfigureAwait(false);
+            await Task.Delay(PollInterval, cancel).ConfigureAwait(false);
         }
 
         var known = Nodes.Select(node => node.IsRunning
@@ -265,7 +265,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         options.Name = node.Name;
         options.DataPath = node.DataPath;
         options.ClusterToken = _network.Token;
-        options.PeerUrl = node.Door.Url;
+        options.PeerUrl = node.Proxy.Url;
         options.PeerListenUrl = new Uri("http://127.0.0.1:0");
         options.ClientUrls.Clear();
         options.ClientUrls.Add(node.ClientUrl);
@@ -274,7 +274,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
         options.Members.Clear();
         foreach (var member in Nodes)
         {
-            options.Members.Add(member.Name, member.Door.Url);
+            options.Members.Add(member.Name, member.Proxy.Url);
         }
 
         // Clients see the same behaviour as with 'kvorum serve', including redirects.

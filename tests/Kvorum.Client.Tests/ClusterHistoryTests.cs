@@ -58,6 +58,6 @@ public sealed class ClusterHistoryTests
     }
 
     private void Observe(
-        HistoryMark sent, ulong cluster, long revision, string? incarnations = null, bool isLinearizable = true) =>
+        ObservedRevision sent, ulong cluster, long revision, string? incarnations = null, bool isLinearizable = true) =>
         _history.Observe(sent, cluster, revision, new HistoryHints(incarnations), isLinearizable);
 }

@@ -10,7 +10,7 @@ public sealed class DictionaryCopyTests
     [Fact]
     public async Task A_slow_reader_hears_the_last_value_of_each_key_and_costs_no_more_than_its_limit()
     {
-        var picture = Next(DictionaryPicture<int>.Empty, 1, ("gone", 1), ("same", 1)).After;
+        var picture = Next(DictionarySnapshot<int>.Empty, 1, ("gone", 1), ("same", 1)).After;
         var reader = new ChangeQueue<int>(picture);
         (picture, var first) = Next(picture, 2, ("a", 0));
         reader.Add(picture, first);
@@ -33,7 +33,7 @@ public sealed class DictionaryCopyTests
     [Fact]
     public async Task A_reader_that_keeps_up_hears_every_value_in_order()
     {
-        var picture = Next(DictionaryPicture<int>.Empty, 1).After;
+        var picture = Next(DictionarySnapshot<int>.Empty, 1).After;
         var reader = new ChangeQueue<int>(picture);
         for (var i = 2; i <= 100; i++)
         {
@@ -76,16 +76,16 @@ public sealed class DictionaryCopyTests
     }
 
     /// <param name="writes">Keys with their values; null deletes.</param>
-    private static (DictionaryPicture<int> After, List<DictionaryChange<int>> Changes) Next(
-        DictionaryPicture<int> before, long revision, params (string Key, int? Value)[] writes)
+    private static (DictionarySnapshot<int> After, List<DictionaryChange<int>> Changes) Next(
+        DictionarySnapshot<int> before, long revision, params (string Key, int? Value)[] writes)
     {
-        var update = new PictureUpdate<int>(before, Codec);
+        var update = new DictionarySnapshotBuilder<int>(before, Codec);
         foreach (var (key, value) in writes)
         {
             var stored = new KeyValue($"d/{key}", $"{value}", revision, revision, 1, 0);
-            update.Take(new KeyChange(stored, Previous: null, IsDelete: value is null));
+            update.Apply(new KeyChange(stored, Previous: null, IsDelete: value is null));
         }
 
-        return (update.ToPicture(revision), update.Changes);
+        return (update.ToSnapshot(revision), update.Changes);
     }
 }

@@ -130,7 +130,7 @@ public sealed class TestClusterTests
         {
             var link = new TestLink(seed, from, to);
             link.Disturb(faults);
-            return [.. Enumerable.Range(0, 200).Select(_ => link.Draw())];
+            return [.. Enumerable.Range(0, 200).Select(_ => link.NextDelay())];
         }
 
         var fates = Fates(1, 0, 1);

@@ -297,7 +297,7 @@ public class SessionTests
     [Fact]
     public void Sessions_give_way_when_their_answers_take_too_many_bytes()
     {
-        var bytesMax = SessionTable.AnswerBytes + KvLimits.RecordedDetailBytesMax;
+        var bytesMax = SessionTable.ResponseBytes + KvLimits.RecordedDetailBytesMax;
         using var test = new TestMachine(new KvOptions { AnswersPerSessionMax = 1, RecordedBytesMax = bytesMax });
         test.Apply(new Put(Bytes("a"), new byte[40_000]));
         for (var client = 1; client <= 3; client++)

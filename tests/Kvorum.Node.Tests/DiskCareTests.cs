@@ -8,7 +8,7 @@ public sealed class DiskCareTests
     [Fact]
     public void Snapshots_are_sent_at_the_pace_given_and_never_faster()
     {
-        var pace = new SnapshotPace(_time, bytesPerSecond: 1_000_000);
+        var pace = new SnapshotThrottle(_time, bytesPerSecond: 1_000_000);
         long sent = 0;
         for (var ms = 0; ms < 10_000; ms++)
         {
@@ -28,7 +28,7 @@ public sealed class DiskCareTests
     [Fact]
     public void What_was_not_sent_is_saved_up_for_a_tenth_of_a_second_only()
     {
-        var pace = new SnapshotPace(_time, bytesPerSecond: 1_000_000);
+        var pace = new SnapshotThrottle(_time, bytesPerSecond: 1_000_000);
         _time.Advance(TimeSpan.FromHours(1));
         var sent = 0;
         for (; pace.IsFree; sent += 10_000)
@@ -42,7 +42,7 @@ public sealed class DiskCareTests
     [Fact]
     public void One_slow_sync_is_no_slow_disk_but_most_of_nine_or_one_that_does_not_end_are()
     {
-        var syncs = new SyncClock(_time);
+        var syncs = new SyncLatencyTracker(_time);
         var limit = TimeSpan.FromMilliseconds(500);
         Sync(syncs, 600);
         Assert.False(syncs.IsSlowerThan(limit));
@@ -72,7 +72,7 @@ public sealed class DiskCareTests
     [Fact]
     public void A_full_disk_admits_what_the_segments_at_hand_can_take_but_the_reserve()
     {
-        var room = new LogRoom(reserveBytes: 1000);
+        var room = new LogSpace(reserveBytes: 1000);
         room.OnQueued(100_000);
         Assert.True(room.Admits(long.MaxValue / 2));
         room.OnWritten(100_000, available: 5000);
@@ -85,7 +85,7 @@ public sealed class DiskCareTests
         room.OnWritten(3000, available: 1900);
         Assert.True(room.Admits(900));
         Assert.False(room.Admits(901));
-        room.OnRoom();
+        room.OnSpaceAvailable();
         Assert.True(room.Admits(long.MaxValue / 2));
     }
 
@@ -105,7 +105,7 @@ public sealed class DiskCareTests
         }
     }
 
-    private void Sync(SyncClock syncs, int milliseconds)
+    private void Sync(SyncLatencyTracker syncs, int milliseconds)
     {
         syncs.Begin();
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds));

@@ -216,7 +216,7 @@ public sealed class HistoryTrimTests
         var (free, spare) = (node.Status.FreeMemoryBytes, node.Status.SpareMemoryBytes);
         Assert.InRange(spare - free, keepsAll ? 0 : 25 * MiB, keepsAll ? MiB : 40 * MiB);
 
-        node.SharedMemory.ClaimedBytes = spare + MiB;
+        node.MemoryArbiter.ClaimedBytes = spare + MiB;
         await TestCluster.UntilAsync("all that was promised", () => node.Status.FreeMemoryBytes >= spare);
 
         Assert.Equal(keepsAll, node.Status.CompactedRevision == 0);

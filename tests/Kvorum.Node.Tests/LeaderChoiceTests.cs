@@ -45,7 +45,7 @@ public sealed class LeaderChoiceTests
     public void Noise_moves_nothing_even_if_the_leader_has_more_of_it()
     {
         var chance = new Random(1);
-        SampleWindow[] stalls = [.. _nodes.Select(_ => new SampleWindow(FitnessBook.SamplesMax))];
+        SampleWindow[] stalls = [.. _nodes.Select(_ => new SampleWindow(PeerFitnessTable.SamplesMax))];
         for (var report = 0; report < 7200; report++)
         {
             for (var node = 1; node <= 3; node++)
@@ -254,14 +254,14 @@ public sealed class LeaderChoiceTests
     private LeaderMove? Step(long after = Second / 2)
     {
         _now += after;
-        Rival[] rivals = [RivalOf(2), RivalOf(3)];
+        TransferCandidate[] rivals = [RivalOf(2), RivalOf(3)];
         _choice.Observe(_now, rivals);
         return _choice.Decide(_now, FitnessOf(1), _isBusy, rivals);
     }
 
-    private Rival RivalOf(ulong node) => _silent.Contains(node)
-        ? new Rival(node, null, IsCaughtUp: false, 0)
-        : new Rival(node, FitnessOf(node), IsCaughtUp: true, RoundTrip(1, node) + _nodes[node].Sync);
+    private TransferCandidate RivalOf(ulong node) => _silent.Contains(node)
+        ? new TransferCandidate(node, null, IsCaughtUp: false, 0)
+        : new TransferCandidate(node, FitnessOf(node), IsCaughtUp: true, RoundTrip(1, node) + _nodes[node].Sync);
 
     private Fitness FitnessOf(ulong node) => _nodes[node] with
     {

@@ -9,7 +9,7 @@ public class LeaseCheckpointsTests
     private const long Interval = 300 * Second;
     private const ulong Term = 7;
 
-    private LeaseClock _clock;
+    private LeaseExpiryTracker _clock;
     private LeaseCheckpoints _checkpoints;
     private long _now;
 
@@ -112,7 +112,7 @@ public class LeaseCheckpointsTests
             var term = _now < quorumAt ? 0 : Term;
             if (term != 0)
             {
-                _clock.NoteRenewable();
+                _clock.RecordRenewable();
             }
 
             _clock.Tick(term, expired);
@@ -125,9 +125,9 @@ public class LeaseCheckpointsTests
         return expired.Count > 0 ? _now : null;
     }
 
-    private (LeaseClock, LeaseCheckpoints) Start()
+    private (LeaseExpiryTracker, LeaseCheckpoints) Start()
     {
-        var clock = new LeaseClock(Second, electionTicks: 50, () => _now);
+        var clock = new LeaseExpiryTracker(Second, electionTicks: 50, () => _now);
         return (clock, new LeaseCheckpoints(Second, Interval, clock));
     }
 

@@ -8,7 +8,7 @@ public sealed class PendingTests
 {
     private static readonly Inline Executor = new();
 
-    private readonly Completions _completions = new(
+    private readonly CompletionBatcher _completions = new(
         Executor, new ReadableEngine(MemoryEngine.Create()), TimeProvider.System, new NodeMetrics());
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class PendingTests
     public void A_refused_read_is_given_back_to_be_asked_again_under_a_new_number()
     {
         var pending = new PendingReads();
-        var desk = new ReadDesk(pending, _completions, new NodeMetrics(), lastRequestId: 7);
+        var desk = new ReadCoordinator(pending, _completions, new NodeMetrics(), lastRequestId: 7);
         desk.Add([new PendingRead(new RangeQuery("k"u8.ToArray(), default), 100)]);
         var first = desk.Next(hasLeader: true);
         Assert.NotNull(first);
@@ -158,7 +158,7 @@ public sealed class PendingTests
         Assert.Throws<OverloadedException>(() => inbox.Add(Read()));
 
         var pending = new PendingReads();
-        var desk = new ReadDesk(pending, _completions, new NodeMetrics(), lastRequestId: 7);
+        var desk = new ReadCoordinator(pending, _completions, new NodeMetrics(), lastRequestId: 7);
         desk.Add(reads);
         Assert.Equal(2, desk.Count);
         var barrier = desk.Next(hasLeader: true);
@@ -227,8 +227,8 @@ public sealed class PendingTests
     [Fact]
     public void Sessions_idle_for_longer_than_the_limit_are_expired_by_the_leader_only()
     {
-        var clock = new SessionClock(idleTicksMax: 80);
-        var follower = new SessionClock(idleTicksMax: 80);
+        var clock = new SessionExpiryTracker(idleTicksMax: 80);
+        var follower = new SessionExpiryTracker(idleTicksMax: 80);
         ExpireSessions? expired = null;
         for (var now = 0L; now <= 80; now++)
         {

@@ -104,10 +104,10 @@ public sealed class RecordingTests
     public void The_newest_span_begins_with_a_whole_state()
     {
         var recording = new Recording("n1", _clock);
-        Assert.True(recording.IsWholeStateDue);
-        recording.AddState("""{"role":"follower","term":1}"""u8, isWhole: true);
-        Assert.False(recording.IsWholeStateDue);
-        recording.AddState("""{"term":2}"""u8, isWhole: false);
+        Assert.True(recording.IsFullStateDue);
+        recording.AddState("""{"role":"follower","term":1}"""u8, isFull: true);
+        Assert.False(recording.IsFullStateDue);
+        recording.AddState("""{"term":2}"""u8, isFull: false);
         _clock.Now += TimeSpan.FromSeconds(30);
 
         Assert.Equal(2, Lines(Read(recording, recording.After(TimeSpan.FromSeconds(10)))).Count);
@@ -117,7 +117,7 @@ public sealed class RecordingTests
     public void The_last_state_of_a_node_that_has_stopped_is_told_again()
     {
         var recording = new Recording("n1", _clock);
-        recording.AddState("""{"role":"stopped"}"""u8, isWhole: true);
+        recording.AddState("""{"role":"stopped"}"""u8, isFull: true);
         for (var i = 0; i < 600; i++)
         {
             _clock.Now += TimeSpan.FromSeconds(1);

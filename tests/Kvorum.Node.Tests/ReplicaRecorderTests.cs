@@ -164,7 +164,7 @@ public sealed class ReplicaRecorderTests
         void Take(Input input)
         {
             recorder.Stepped(_raft, input, _raft.Step(input));
-            recorder.TellState(_raft);
+            recorder.RecordState(_raft);
         }
 
         IEnumerable<string?> Unconnected() =>
@@ -267,17 +267,18 @@ public sealed class ReplicaRecorderTests
     [InlineData("twenty-characters...\0", "twenty-characters...\\x00")]
     [InlineData("twenty1-characters...\0", "twenty1-characters...…")]
     public void A_key_is_shown_as_short_and_harmless_text(string key, string shown) =>
-        Assert.Equal(shown, EntryWords.Key(Encoding.UTF8.GetBytes(key)));
+        Assert.Equal(shown, EntryDescriptions.Key(Encoding.UTF8.GetBytes(key)));
 
     [Fact]
     public void A_key_is_not_cut_within_a_character()
     {
         var faces = string.Concat(Enumerable.Repeat("\U0001f600", 11));
-        Assert.Equal($"{faces}…", EntryWords.Key(Encoding.UTF8.GetBytes($"{faces}\U0001f600\U0001f600")));
+        Assert.Equal($"{faces}…", EntryDescriptions.Key(Encoding.UTF8.GetBytes($"{faces}\U0001f600\U0001f600")));
     }
 
     [Fact]
-    public void Bytes_that_are_no_text_are_escaped() => Assert.Equal(@"a\xff\xc3", EntryWords.Key([97, 255, 0xc3]));
+    public void Bytes_that_are_no_text_are_escaped() =>
+        Assert.Equal(@"a\xff\xc3", EntryDescriptions.Key([97, 255, 0xc3]));
 
     private ReplicaRecorder Recorder()
     {
@@ -297,8 +298,8 @@ public sealed class ReplicaRecorderTests
     private static string Words(EntryKind kind, ReadOnlyMemory<byte> payload)
     {
         var names = new NodeNames(1, "n1", []);
-        var words = EntryWords.Of(new LogEntry(new EntryId(new Term(1), new LogIndex(1)), kind, payload), names);
-        Assert.InRange(words.Length, 1, EntryWords.CharactersMax);
+        var words = EntryDescriptions.Of(new LogEntry(new EntryId(new Term(1), new LogIndex(1)), kind, payload), names);
+        Assert.InRange(words.Length, 1, EntryDescriptions.CharactersMax);
         return words;
     }
 

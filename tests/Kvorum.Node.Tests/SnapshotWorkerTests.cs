@@ -26,7 +26,7 @@ public sealed class SnapshotWorkerTests
         files.Machine.Publish();
         var (posted, time) = (new List<Input>(), TimeProvider.System);
         var worker = new SnapshotWorker(
-            NodeRecovery.Group, files, new SnapshotPace(time, 1), new LogRoom(0), new NodeMetrics(), posted.Add,
+            NodeRecovery.Group, files, new SnapshotThrottle(time, 1), new LogSpace(0), new NodeMetrics(), posted.Add,
             _ => Assert.Fail("Nothing was received."), new LogCompactor(1, 0, 0, time), time, NullLogger.Instance);
 
         worker.Take(entries[^1].Id, files.State.Membership);

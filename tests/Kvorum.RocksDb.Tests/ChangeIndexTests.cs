@@ -104,6 +104,6 @@ public sealed class ChangeIndexTests : IDisposable
             database.Write(batch);
         }
 
-        database.LetGo();
+        database.Release();
     }
 }

@@ -133,7 +133,7 @@ public sealed class FileSnapshotTests : IAsyncDisposable
         Exception? refusal = null;
         var disk = new HookedDisk(step =>
         {
-            if (Is(step, "rename", DamageNote.Name))
+            if (Is(step, "rename", CorruptionMarker.Name))
             {
                 refusal = Record.Exception(() => _cluster[Laggard].ReadLocally(query));
             }

@@ -61,7 +61,7 @@ public sealed class FileSwitchTests
     public void A_note_of_damage_starts_no_switch()
     {
         var disk = Staged();
-        disk[$"{Engine}/{DamageNote.Name}"] = "A block is corrupt."u8.ToArray();
+        disk[$"{Engine}/{CorruptionMarker.Name}"] = "A block is corrupt."u8.ToArray();
 
         new FileSwitch(disk, Engine).Finish();
 

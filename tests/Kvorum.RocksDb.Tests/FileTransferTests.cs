@@ -144,7 +144,7 @@ public sealed class FileTransferTests : IDisposable
         Assert.Contains(reason, error.Message, StringComparison.Ordinal);
         Assert.DoesNotContain("directory away", error.Message, StringComparison.Ordinal);
         Assert.Empty(Directory.GetDirectories(PathOf(2)));
-        Assert.False(File.Exists(Path.Combine(PathOf(2), DamageNote.Name)));
+        Assert.False(File.Exists(Path.Combine(PathOf(2), CorruptionMarker.Name)));
         Assert.Equal("old", receiver.Get("key"));
 
         byte[] Flip(int place, byte bits) => [.. files[..place], (byte)(files[place] ^ bits), .. files[(place + 1)..]];
@@ -231,7 +231,7 @@ public sealed class FileTransferTests : IDisposable
         var states = images.ConvertAll(image =>
         {
             var salvage = Directory.CreateDirectory($"{image}-salvage").FullName;
-            var kept = RocksDirectory.FilesOf(image).Where(file => Path.GetFileName(file) != DamageNote.Name);
+            var kept = RocksDirectory.FilesOf(image).Where(file => Path.GetFileName(file) != CorruptionMarker.Name);
             kept.ToList().ForEach(file => File.Copy(file, Path.Combine(salvage, Path.GetFileName(file))));
             using var salvaged = new TestMachine(engine: RocksEngine.Open(salvage, TestDirectory.Options));
             using var started = new TestMachine(
@@ -353,7 +353,7 @@ public sealed class FileTransferTests : IDisposable
     {
         var leftover = Directory.CreateDirectory(Path.Combine(PathOf(1), name)).FullName;
         File.WriteAllText(Path.Combine(leftover, "000001.sst"), "It fills the disk.");
-        DamageNote.Write(PathOf(1), "The database cannot be opened.");
+        CorruptionMarker.Write(PathOf(1), "The database cannot be opened.");
 
         Assert.Throws<EngineCorruptException>(() => Open(1));
 

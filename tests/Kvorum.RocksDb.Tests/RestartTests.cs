@@ -71,7 +71,7 @@ public sealed class RestartTests : IDisposable
         var database = new Database(path, TestDirectory.Options);
         var levels = Enumerable.Range(0, 7).Select(i => database.TextProperty($"rocksdb.num-files-at-level{i}"));
         Assert.Equal("0000001", string.Concat(levels));
-        database.LetGo();
+        database.Release();
 
         using (var engine = RocksEngine.Open(path, TestDirectory.Options))
         {

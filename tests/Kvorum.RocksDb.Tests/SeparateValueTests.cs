@@ -49,7 +49,7 @@ public sealed class SeparateValueTests : IDisposable
             database.Write(batch);
         }
 
-        database.LetGo();
+        database.Release();
         using var damaged = Open();
         damaged.Put("b", "");
         damaged.Delete("c");

@@ -37,7 +37,7 @@ public sealed class SmallCacheTests
         }
         finally
         {
-            database.LetGo();
+            database.Release();
         }
     }
 

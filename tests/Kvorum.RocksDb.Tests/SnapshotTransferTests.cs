@@ -41,7 +41,7 @@ public sealed class SnapshotTransferTests : IDisposable
         _files = NodeRecovery.Open(options, new FileDisk(), newIncarnation: 5, NullLogger.Instance);
         _compactor = new LogCompactor(1, 0, 0, _time);
         _worker = new SnapshotWorker(
-            NodeRecovery.Group, _files, new SnapshotPace(_time, long.MaxValue), new LogRoom(0), new NodeMetrics(),
+            NodeRecovery.Group, _files, new SnapshotThrottle(_time, long.MaxValue), new LogSpace(0), new NodeMetrics(),
             _posted.Add, _ => Assert.Fail("Nothing was received."), _compactor, _time, NullLogger.Instance)
         {
             KeptBodyBytesMax = 1_000,
@@ -171,7 +171,7 @@ public sealed class SnapshotTransferTests : IDisposable
         Assert.InRange(FileBytes, ValueBytes, 2 * ValueBytes);
 
         new SnapshotWorker(
-            NodeRecovery.Group, _files, new SnapshotPace(_time, 1), new LogRoom(0), new NodeMetrics(), _posted.Add,
+            NodeRecovery.Group, _files, new SnapshotThrottle(_time, 1), new LogSpace(0), new NodeMetrics(), _posted.Add,
             _ => { }, _compactor, _time, NullLogger.Instance).Start();
 
         Assert.Equal((long)Newest.Length, FileBytes);

@@ -37,7 +37,7 @@ public sealed class SpaceTests
         var stored = database.Get(database.NewestReads, [0, 0, 0, 0, (byte)'b']);
         var work = database.Get(
             database.NewestReads, Keys.Superseded(1, new Revision(11_001, 0), Obsolete.Row | Obsolete.Sized));
-        database.LetGo();
+        database.Release();
         Assert.Equal(
             "00000001" + "02" + "3030393939" + "0000" + "0000000000001771" + "00000000" + "A9000000",
             Convert.ToHexString(work ?? []));

@@ -18,7 +18,7 @@ public sealed class StagingTests : IDisposable
     public void Dispose()
     {
         _staging.Dispose();
-        _database.LetGo();
+        _database.Release();
         _directory.Dispose();
     }
 

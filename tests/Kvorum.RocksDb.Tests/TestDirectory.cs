@@ -38,7 +38,7 @@ internal sealed class TestDirectory : IDisposable
             }
         }
 
-        database.LetGo();
+        database.Release();
         return rows;
     }
 

@@ -18,7 +18,8 @@ public class AuthTests
     {
         var result = Simulation.Run(Plan);
         Assert.Null(result.Violation);
-        Assert.All(["auth.allowed", "auth.denied", "auth.replayed"], mark => Assert.Contains(mark, result.Marks));
+        Assert.All(
+            ["auth.allowed", "auth.denied", "auth.replayed"], mark => Assert.Contains(mark, result.CoverageCounts));
     }
 
     [Theory]

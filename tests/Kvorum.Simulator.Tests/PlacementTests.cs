@@ -22,7 +22,7 @@ public class PlacementTests
 
         // Later phases may cut the successor off, and the slow member may then win an ordinary election.
         var untilFaults = plans.Select(plan => Simulation.RunUntil(plan, plan.Settings.SafetyPhase));
-        Assert.Equal(1, untilFaults.Max(result => result.Marks.GetValueOrDefault("transfer.asked")));
+        Assert.Equal(1, untilFaults.Max(result => result.CoverageCounts.GetValueOrDefault("transfer.asked")));
     }
 
     [Fact]
@@ -31,7 +31,7 @@ public class PlacementTests
         var toNode1 = new Fault(1, FaultKind.TransferLeadership, 6_000_000, 0, [2], 1);
         var result = Simulation.Run(Plan(new SimSettings { SlowMember = 1 }) with { Faults = [toNode1] });
         Assert.Null(result.Violation);
-        Assert.Equal(4, result.Marks["vote.for.transfer"]); // Two voters, there and back.
+        Assert.Equal(4, result.CoverageCounts["vote.for.transfer"]); // Two voters, there and back.
     }
 
     [Fact]
@@ -39,7 +39,7 @@ public class PlacementTests
     {
         var result = Simulation.Run(Plan(new SimSettings { SiteDelay = 50_000, SyncMean = 50_000 }));
         Assert.Null(result.Violation);
-        Assert.DoesNotContain("transfer.asked", result.Marks.Keys);
+        Assert.DoesNotContain("transfer.asked", result.CoverageCounts.Keys);
     }
 
     [Fact]

@@ -87,14 +87,14 @@ public sealed class RunRecorderTests
         foreach (var kind in Enum.GetValues<FaultKind>())
         {
             var fault = new Fault(1, kind, 0, 1_000, [2, 4], 50_000);
-            if (FaultWords.Request(fault) is null)
+            if (FaultDescriptions.Request(fault) is null)
             {
-                Assert.All(FaultWords.Of(fault, 5), told =>
+                Assert.All(FaultDescriptions.Of(fault, 5), told =>
                 {
                     Assert.DoesNotContain(kind.ToString(), told.Text, StringComparison.Ordinal);
                     Assert.NotEqual("other", told.Kind);
                 });
-                Assert.NotEmpty(FaultWords.Of(fault, 5));
+                Assert.NotEmpty(FaultDescriptions.Of(fault, 5));
             }
         }
     }

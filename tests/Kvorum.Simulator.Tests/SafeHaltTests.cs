@@ -40,7 +40,7 @@ public class SafeHaltTests
             var result = Simulation.Run(Simulation.Plan(seed, settings) with { Faults = [fault] });
             Assert.Null(result.Violation);
             halts += result.IsSafeHalt ? 1 : 0;
-            mended += result.Marks.GetValueOrDefault("log.mended");
+            mended += result.CoverageCounts.GetValueOrDefault("log.mended");
         }
 
         TestContext.Current.SendDiagnosticMessage($"{mended} logs mended, {halts} halts.");

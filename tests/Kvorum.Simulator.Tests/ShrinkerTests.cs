@@ -62,7 +62,7 @@ public class ShrinkerTests
     {
         SimResult Run(SimPlan tried, long end)
         {
-            var bits = new KeyedChance(tried.Seed).Bits(ChanceStream.Site, (ulong)tried.Operations.Count, 0);
+            var bits = new KeyedRandom(tried.Seed).Bits(RandomStreamId.Site, (ulong)tried.Operations.Count, 0);
             return Result(tried, tried.Operations.Count >= 5 && bits % 5 == 0 ? Broken : null);
         }
 
@@ -159,7 +159,7 @@ public class ShrinkerTests
         SimulatedTime = 0,
         Events = 0,
         Injected = new Dictionary<string, long>(),
-        Marks = new Dictionary<string, long>(),
+        CoverageCounts = new Dictionary<string, long>(),
         IsSafeHalt = false,
     };
 }

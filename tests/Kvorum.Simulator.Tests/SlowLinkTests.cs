@@ -23,8 +23,8 @@ public class SlowLinkTests
     {
         var result = Simulation.RunUntil(Plan(seed: 1, []), Slow.SafetyPhase);
         Assert.Null(result.Violation);
-        Assert.Equal(1, result.Marks["leader.elected"]);
-        Assert.DoesNotContain("leader.lost.quorum", result.Marks.Keys);
+        Assert.Equal(1, result.CoverageCounts["leader.elected"]);
+        Assert.DoesNotContain("leader.lost.quorum", result.CoverageCounts.Keys);
         Assert.Equal(12, result.History.Count(operation => operation.Outcome is OperationOutcome.Done));
     }
 

@@ -17,7 +17,7 @@ public class SpaceTests
         Assert.All(results, result => Assert.True(result.Violation is null, $"{result.Plan.Seed}: {result.Violation}"));
         Assert.All(
             ["space.history.trimmed", "space.alarm.raised", "space.alarm.cleared"],
-            mark => Assert.Contains(results, result => result.Marks.ContainsKey(mark)));
+            mark => Assert.Contains(results, result => result.CoverageCounts.ContainsKey(mark)));
     }
 
     [Fact]
@@ -31,8 +31,8 @@ public class SpaceTests
         var results = Array.ConvertAll(plans, plan => Simulation.Run(plan));
 
         Assert.All(results, result => Assert.True(result.Violation is null, $"{result.Plan.Seed}: {result.Violation}"));
-        var waited = results.First(result => result.Marks.ContainsKey("write.waited"));
-        Assert.Equal(waited.Marks, Simulation.Run(waited.Plan).Marks);
+        var waited = results.First(result => result.CoverageCounts.ContainsKey("write.waited"));
+        Assert.Equal(waited.CoverageCounts, Simulation.Run(waited.Plan).CoverageCounts);
     }
 
     [Theory]
@@ -56,7 +56,7 @@ public class SpaceTests
         var result = Simulation.Run(plan);
 
         Assert.Null(result.Violation);
-        Assert.All(marks, mark => Assert.Contains(mark, result.Marks));
+        Assert.All(marks, mark => Assert.Contains(mark, result.CoverageCounts));
         Assert.Equal(result.TraceHash, Simulation.Run(plan).TraceHash);
     }
 
@@ -93,10 +93,10 @@ public class SpaceTests
         };
         Alarm[] own = [new(1, AlarmKind.SpaceExceeded)];
 
-        Assert.Null(SpaceRules.Check([well]));
-        Assert.Null(SpaceRules.Check([well with { EngineBytes = 1_100, Alarms = own }]));
-        Assert.NotNull(SpaceRules.Check([well with { EngineBytes = 1_100, HistoryBytes = 600 }]));
-        Assert.NotNull(SpaceRules.Check([well with { Alarms = own }]));
-        Assert.NotNull(SpaceRules.Check([well with { Alarms = [own[0] with { Node = 7 }] }]));
+        Assert.Null(SpaceInvariants.Check([well]));
+        Assert.Null(SpaceInvariants.Check([well with { EngineBytes = 1_100, Alarms = own }]));
+        Assert.NotNull(SpaceInvariants.Check([well with { EngineBytes = 1_100, HistoryBytes = 600 }]));
+        Assert.NotNull(SpaceInvariants.Check([well with { Alarms = own }]));
+        Assert.NotNull(SpaceInvariants.Check([well with { Alarms = [own[0] with { Node = 7 }] }]));
     }
 }

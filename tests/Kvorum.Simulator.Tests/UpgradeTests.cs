@@ -18,7 +18,7 @@ public class UpgradeTests
     {
         var result = Simulation.Run(isRollback ? RollbackRace : JoinRace);
         Assert.Null(result.Violation);
-        Assert.Contains("upgrade.finalized", result.Marks);
+        Assert.Contains("upgrade.finalized", result.CoverageCounts);
         Assert.Equal(!isRollback, result.Injected.ContainsKey("net.refused"));
         Assert.All(result.History, operation => Assert.Equal(OperationOutcome.Done, operation.Outcome));
     }
@@ -34,7 +34,7 @@ public class UpgradeTests
             var result = Simulation.Run(plan with { Operations = [] });
             Assert.Null(result.Violation);
             Assert.Contains("crash.disk.operation", result.Injected);
-            Assert.Contains("upgrade.finalized", result.Marks);
+            Assert.Contains("upgrade.finalized", result.CoverageCounts);
         }
     }
 

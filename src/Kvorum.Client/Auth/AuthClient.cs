@@ -13,9 +13,9 @@ public sealed class AuthClient
 {
     internal const string Root = "root";
 
-    private readonly Caller _caller;
+    private readonly RetryingInvoker _invoker;
 
-    internal AuthClient(Caller caller) => _caller = caller;
+    internal AuthClient(RetryingInvoker invoker) => _invoker = invoker;
 
     /// <summary>Returns whether authentication is enabled. Needs no credentials.</summary>
     public async Task<AuthStatus> GetStatusAsync(CancellationToken cancel = default)
@@ -141,10 +141,10 @@ public sealed class AuthClient
 
     private Task<T> ReadAsync<T>(string method, IMessage request, MessageParser<T> parser, CancellationToken cancel)
         where T : class, IMessage<T> =>
-        _caller.ReadAsync(new GrpcMethod<T>(EtcdMethods.Auth, method, parser), request, timeout: null, cancel);
+        _invoker.ReadAsync(new GrpcMethod<T>(EtcdMethods.Auth, method, parser), request, timeout: null, cancel);
 
     /// <summary>Sends a change. All their responses consist of only a header, so one parser serves for all.</summary>
     private Task<AuthEnableResponse> ChangeAsync(string method, IMessage request, CancellationToken cancel) =>
-        _caller.RepeatableAsync<AuthEnableResponse>(
+        _invoker.RepeatableAsync<AuthEnableResponse>(
             new(EtcdMethods.Auth, method, AuthEnableResponse.Parser), request, timeout: null, cancel);
 }

@@ -51,7 +51,7 @@ internal sealed class AttemptTimeout : IDisposable
         _hasUploaded = true;
         var buffered = TimeSpan.FromSeconds(Math.Min(bytesSent, BufferedBytesMax) / SlowBytesPerSecond);
         var half = (_clock?.Left ?? TimeSpan.Zero) / 2;
-        Postpone(TimeSpan.FromTicks(Math.Clamp(half.Ticks, _limit.Ticks, (_limit + buffered).Ticks)));
+        Extend(TimeSpan.FromTicks(Math.Clamp(half.Ticks, _limit.Ticks, (_limit + buffered).Ticks)));
     }
 
     /// <summary>
@@ -61,7 +61,7 @@ internal sealed class AttemptTimeout : IDisposable
     {
         _endpoint.OnLargeData();
         _isReceiving = _clock is not null;
-        Postpone(_limit);
+        Extend(_limit);
     }
 
     public void Dispose()
@@ -70,7 +70,7 @@ internal sealed class AttemptTimeout : IDisposable
         _source.Dispose();
     }
 
-    private void Postpone(TimeSpan atMost)
+    private void Extend(TimeSpan atMost)
     {
         if (_clock is not null)
         {
@@ -86,7 +86,7 @@ internal sealed class AttemptTimeout : IDisposable
         // fairly. The response to a large write may even be queued behind that write's watch event.
         if ((_isReceiving || _hasUploaded) && _endpoint.IsReceiving && _clock?.Left > TimeSpan.Zero)
         {
-            Postpone(_limit);
+            Extend(_limit);
             return;
         }
 

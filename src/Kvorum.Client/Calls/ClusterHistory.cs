@@ -26,13 +26,13 @@ internal sealed class ClusterHistory(ILogger logger)
     public CancellationToken LeasesEnded => _leasesEnded.Token;
 
     /// <summary>The current history and the highest revision seen in it. Read it before sending a request.</summary>
-    public HistoryMark Now
+    public ObservedRevision Now
     {
         get
         {
             lock (_lock)
             {
-                return new HistoryMark(_revision, _ended.Token);
+                return new ObservedRevision(_revision, _ended.Token);
             }
         }
     }
@@ -62,7 +62,7 @@ internal sealed class ClusterHistory(ILogger logger)
     /// <param name="isLinearizable">
     /// Whether the request was linearizable, so that a low revision cannot be due to a lagging node.
     /// </param>
-    public void Observe(HistoryMark sent, ulong cluster, long revision, HistoryHints hints, bool isLinearizable)
+    public void Observe(ObservedRevision sent, ulong cluster, long revision, HistoryHints hints, bool isLinearizable)
     {
         string? evidence;
         lock (_lock)
@@ -142,4 +142,4 @@ internal readonly record struct HistoryHints(string? Incarnations, string? Migra
 }
 
 /// <param name="Replaced">Fires when the cluster that issued the revision is restored or replaced.</param>
-internal readonly record struct HistoryMark(long Revision, CancellationToken Replaced);
+internal readonly record struct ObservedRevision(long Revision, CancellationToken Replaced);

@@ -103,7 +103,7 @@ internal sealed class Endpoint : IDisposable
     /// <param name="onLeader">Receives the leader's URL if the leader is another node.</param>
     /// <param name="clock">Lets the timeout be extended while a large message is transferred.</param>
     /// <exception cref="OperationCanceledException">The caller cancelled. A write may still be applied.</exception>
-    public Task<Attempt<TResponse>> AskAsync<TResponse>(
+    public Task<Attempt<TResponse>> CallUnaryAsync<TResponse>(
         GrpcMethod<TResponse> method, byte[] body, SessionStamp? stamp, string? authorization, TimeSpan limit,
         Action<string> onLeader, CancellationToken cancel, CallClock? clock = null)
         where TResponse : class, IMessage<TResponse> => AttemptAsync(limit, clock, async (timeout, token) =>
@@ -141,7 +141,7 @@ internal sealed class Endpoint : IDisposable
             using var response = await CallAsync(request, authorization, token).ConfigureAwait(false);
             var stream = await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false);
             var reader = new MessageReader<TResponse>(response, stream, method.Parser, timeout.OnReceiving);
-            var answer = await reader.ReadAsync(token).ConfigureAwait(false);
+            var responseMessage = await reader.ReadAsync(token).ConfigureAwait(false);
             while (await reader.ReadAsync(token).ConfigureAwait(false) is not null)
             {
                 // The status comes after the last message.
@@ -152,7 +152,7 @@ internal sealed class Endpoint : IDisposable
                 onLeader(leaders.First());
             }
 
-            return Judge(response, reader, answer);
+            return Classify(response, reader, responseMessage);
         }, cancel);
 
     /// <summary>
@@ -335,15 +335,15 @@ internal sealed class Endpoint : IDisposable
         HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
         or HttpRequestError.SecureConnectionError);
 
-    private static Attempt<TResponse> Judge<TResponse>(
-        HttpResponseMessage response, MessageReader<TResponse> reader, TResponse? answer)
+    private static Attempt<TResponse> Classify<TResponse>(
+        HttpResponseMessage response, MessageReader<TResponse> reader, TResponse? responseMessage)
         where TResponse : class, IMessage<TResponse>
     {
         var (code, detail) = reader.Status();
         if (code is GrpcStatusCode.Ok)
         {
-            return answer is not null
-                ? Attempt<TResponse>.Done(answer) with { Hints = HistoryHints.Of(response) }
+            return responseMessage is not null
+                ? Attempt<TResponse>.Done(responseMessage) with { Hints = HistoryHints.Of(response) }
                 : Attempt<TResponse>.Failed(hadNoEffect: false, "the response contained no message");
         }
 
@@ -356,7 +356,7 @@ internal sealed class Endpoint : IDisposable
             || code is GrpcStatusCode.Unavailable or GrpcStatusCode.DeadlineExceeded or GrpcStatusCode.Canceled
                 or GrpcStatusCode.Internal or GrpcStatusCode.Unknown
             ? Attempt<TResponse>.Failed(
-                effect == KvorumMetadata.NoEffect, detail, CausesOf(response) | Caller.CausesOf(detail))
+                effect == KvorumMetadata.NoEffect, detail, CausesOf(response) | RetryingInvoker.CausesOf(detail))
             : Attempt<TResponse>.Refused(code, detail);
     }
 

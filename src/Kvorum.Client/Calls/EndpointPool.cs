@@ -17,7 +17,7 @@ internal sealed class EndpointPool : IDisposable
     /// <summary>
     /// For this long after a failure, an endpoint is not preferred even if other nodes report it as the leader.
     /// </summary>
-    private static readonly TimeSpan Distrust = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FailureCooldown = TimeSpan.FromSeconds(10);
 
     private readonly KvorumClientOptions _options;
     private readonly CancellationToken _closing;
@@ -100,7 +100,7 @@ internal sealed class EndpointPool : IDisposable
         for (var i = 0; i < endpoints.Length; i++)
         {
             if (endpoints[i].Url.Port == leader.Port && HostOf(endpoints[i].Url) == HostOf(leader)
-                && !(endpoints[i].FailedAt is { } failed && _options.Time.GetElapsedTime(failed) < Distrust))
+                && !(endpoints[i].FailedAt is { } failed && _options.Time.GetElapsedTime(failed) < FailureCooldown))
             {
                 _preferred = i;
                 return true;

@@ -40,7 +40,7 @@ internal static class HedgedAttempt
                 // Another endpoint's refusal counts only if it shows that a copy of the request was applied.
                 var hedge = others.Find(other => other.Task == done);
                 if (isAnswered && (attempt.Code is GrpcStatusCode.Ok
-                    || Caller.Refusal(attempt.Code, attempt.Problem).Causes is FailureCauses.LeaseExists))
+                    || RetryingInvoker.Refusal(attempt.Code, attempt.Problem).Causes is FailureCauses.LeaseExists))
                 {
                     return (hedge.Index, attempt);
                 }

@@ -67,8 +67,9 @@ internal sealed class Login(KvorumClientOptions options)
         ? options.Token
         : await LogInAsync(endpoint, options.Timeout, cancel).ConfigureAwait(false) switch
         {
-            { Answer: { } token } => token,
-            { Outcome: AttemptOutcome.Answered } refused => throw Caller.Refusal(refused.Code, refused.Problem),
+            { Response: { } token } => token,
+            { Outcome: AttemptOutcome.Answered } refused =>
+                throw RetryingInvoker.Refusal(refused.Code, refused.Problem),
             var failed => throw new AttemptFailedException(failed.Problem, failed.Causes),
         };
 
@@ -135,7 +136,7 @@ internal sealed class Login(KvorumClientOptions options)
             else if (token is null)
             {
                 var login = await LogInAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
-                token = login.Answer;
+                token = login.Response;
                 if (token is null)
                 {
                     return new Attempt<T>(login.Outcome, default, login.Code, login.Problem, login.Causes)
@@ -179,9 +180,9 @@ internal sealed class Login(KvorumClientOptions options)
             }
 
             var login = await AuthenticateAsync(endpoint, Left(limit, began), cancel).ConfigureAwait(false);
-            if (login.Answer is not null)
+            if (login.Response is not null)
             {
-                Volatile.Write(ref _token, login.Answer);
+                Volatile.Write(ref _token, login.Response);
                 _reported = null;
             }
             else if (login.Outcome is AttemptOutcome.Answered)
@@ -206,11 +207,11 @@ internal sealed class Login(KvorumClientOptions options)
     {
         var body = MessageBody.Frame(new V3.AuthenticateRequest { Name = options.User, Password = options.Password });
         var attempt = await endpoint
-            .AskAsync(EtcdMethods.Authenticate, body, stamp: null, authorization: null, limit, _ => { }, cancel)
+            .CallUnaryAsync(EtcdMethods.Authenticate, body, stamp: null, authorization: null, limit, _ => { }, cancel)
             .ConfigureAwait(false);
         return attempt switch
         {
-            { Answer: { } response } => Attempt<string>.Done(response.Token),
+            { Response: { } response } => Attempt<string>.Done(response.Token),
             { Problem: AuthErrors.NotEnabled } => Attempt<string>.Done(Placeholder),
             { Outcome: AttemptOutcome.Answered, Code: not GrpcStatusCode.ResourceExhausted } =>
                 Attempt<string>.Refused(attempt.Code, attempt.Problem),

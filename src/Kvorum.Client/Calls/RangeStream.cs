@@ -14,14 +14,14 @@ internal static class RangeStream
     /// <param name="onData">Called for each part of a large message.</param>
     /// <returns>The chunks. The range is complete if the last one has a header.</returns>
     public static async IAsyncEnumerable<RangeResponse> ReadAsync(
-        Caller caller, RangeRequest request, TimeSpan limit, Action? onData,
+        RetryingInvoker invoker, RangeRequest request, TimeSpan limit, Action? onData,
         [EnumeratorCancellation] CancellationToken cancel)
     {
         AttemptTimeout? timeout = null;
-        var endpoints = caller.Pool.Known; // An earlier page read has resolved the endpoints.
-        var endpoint = endpoints[caller.Pool.Preferred % endpoints.Length];
-        var current = caller.Login.CurrentFor(endpoint);
-        var token = current is Login.Placeholder ? caller.Login.Basic : current;
+        var endpoints = invoker.Pool.Known; // An earlier page read has resolved the endpoints.
+        var endpoint = endpoints[invoker.Pool.Preferred % endpoints.Length];
+        var current = invoker.Login.CurrentFor(endpoint);
+        var token = current is Login.Placeholder ? invoker.Login.Basic : current;
         using var body = new ByteArrayContent(MessageBody.Frame(request));
         using var response = await TryAsync(async end =>
             await endpoint.OpenAsync(EtcdMethods.RangeStream.Path, body, token, end).ConfigureAwait(false))
@@ -42,9 +42,9 @@ internal static class RangeStream
         async ValueTask<T?> TryAsync<T>(Func<CancellationToken, ValueTask<T?>> step)
             where T : class
         {
-            var clock = new CallClock(caller.Time, limit, isDeadline: false, onData);
-            using var own = timeout = new AttemptTimeout(limit, clock, endpoint, caller.Time);
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(own.Token, cancel, caller.Closing);
+            var clock = new CallClock(invoker.Time, limit, isDeadline: false, onData);
+            using var own = timeout = new AttemptTimeout(limit, clock, endpoint, invoker.Time);
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(own.Token, cancel, invoker.Closing);
             try
             {
                 return await step(end.Token).ConfigureAwait(false);

@@ -8,26 +8,26 @@ namespace Kvorum.Client;
 /// changes are dropped, and the reader gets the difference between that snapshot and the newest. It may miss
 /// intermediate values, but never the latest.
 /// </remarks>
-internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
+internal sealed class ChangeQueue<TValue>(DictionarySnapshot<TValue> seen)
     where TValue : notnull
 {
     /// <summary>The maximum number of buffered changes.</summary>
     public const int ChangesMax = 10_000;
 
     private readonly object _lock = new();
-    private readonly Queue<(DictionaryPicture<TValue> After, List<DictionaryChange<TValue>> Changes)> _waiting = new();
+    private readonly Queue<(DictionarySnapshot<TValue> After, List<DictionaryChange<TValue>> Changes)> _waiting = new();
 
     /// <summary>Wakes the reader when changes are available. Repeated signals are coalesced.</summary>
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true });
 
-    private DictionaryPicture<TValue> _seen = seen;
-    private DictionaryPicture<TValue> _newest = seen;
+    private DictionarySnapshot<TValue> _seen = seen;
+    private DictionarySnapshot<TValue> _newest = seen;
     private int _waitingChanges;
     private bool _mustCompare;
 
     /// <param name="changes">Null if the changes are unknown, in which case the reader compares snapshots.</param>
-    public void Add(DictionaryPicture<TValue> after, List<DictionaryChange<TValue>>? changes)
+    public void Add(DictionarySnapshot<TValue> after, List<DictionaryChange<TValue>>? changes)
     {
         lock (_lock)
         {
@@ -72,7 +72,7 @@ internal sealed class ChangeQueue<TValue>(DictionaryPicture<TValue> seen)
 
     private List<DictionaryChange<TValue>>? Take()
     {
-        DictionaryPicture<TValue> before;
+        DictionarySnapshot<TValue> before;
         lock (_lock)
         {
             if (_waiting.TryDequeue(out var next))

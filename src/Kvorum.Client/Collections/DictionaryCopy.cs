@@ -23,7 +23,7 @@ internal sealed class DictionaryCopy<TValue>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
     /// <summary>How long to wait for an expected event before requesting a progress notification.</summary>
-    private static readonly TimeSpan TellingPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan EventWait = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan FirstAskPause = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan AskPauseMax = TimeSpan.FromMilliseconds(250);
@@ -34,7 +34,7 @@ internal sealed class DictionaryCopy<TValue>
     private readonly object _publishing = new();
     private readonly List<ChangeQueue<TValue>> _readers = [];
     private readonly TaskCompletionSource _followed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile DictionaryPicture<TValue> _picture = DictionaryPicture<TValue>.Empty;
+    private volatile DictionarySnapshot<TValue> _snapshot = DictionarySnapshot<TValue>.Empty;
     private volatile Connection? _connection;
     private Exception? _end;
     private bool _hasEnded;
@@ -57,7 +57,7 @@ internal sealed class DictionaryCopy<TValue>
         _receivedAt = Time.GetTimestamp();
     }
 
-    public DictionaryPicture<TValue> Picture => _picture;
+    public DictionarySnapshot<TValue> Snapshot => _snapshot;
 
     public bool IsCurrent => _connection is { Watcher.IsCurrent: true };
 
@@ -70,7 +70,8 @@ internal sealed class DictionaryCopy<TValue>
     /// How long a watch may be silent. It doubles with each abandoned watch, because a node may be slow to find the
     /// events.
     /// </summary>
-    private TimeSpan Patience => SilenceMax * (1 << Math.Min(Volatile.Read(ref _leftInARow), PatienceDoublingsMax));
+    private TimeSpan SilenceTimeout =>
+        SilenceMax * (1 << Math.Min(Volatile.Read(ref _leftInARow), PatienceDoublingsMax));
 
     /// <summary>Reads the whole dictionary as it is at one revision, and makes that the copy.</summary>
     /// <exception cref="KvorumCompactedException">A compaction interrupted each of ten attempts.</exception>
@@ -115,14 +116,14 @@ internal sealed class DictionaryCopy<TValue>
             }
             catch (KvorumCompactedException) when (!isLost)
             {
-                _client.Logger.CopyReadAnew(_codec.Name, _picture.Revision);
+                _client.Logger.CopyReadAnew(_codec.Name, _snapshot.Revision);
                 isLost = true;
             }
             catch (KvorumClientException e)
             {
-                var level = warned == (_picture.Revision, e.GetType()) ? LogLevel.Debug : LogLevel.Warning;
-                warned = (_picture.Revision, e.GetType());
-                _client.Logger.CopyBroke(level, _codec.Name, e.Message, _picture.Revision);
+                var level = warned == (_snapshot.Revision, e.GetType()) ? LogLevel.Debug : LogLevel.Warning;
+                warned = (_snapshot.Revision, e.GetType());
+                _client.Logger.CopyBroke(level, _codec.Name, e.Message, _snapshot.Revision);
                 await Task.Delay(RetryPause, Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
             catch (OperationCanceledException)
@@ -141,19 +142,19 @@ internal sealed class DictionaryCopy<TValue>
     /// Waits until the copy is at a revision that some node is known to have. A watch that stays silent is begun anew
     /// at another node.
     /// </summary>
-    /// <param name="isTold">
+    /// <param name="hasEvent">
     /// The revision changed the dictionary, so the watch delivers it without a progress request.
     /// </param>
     /// <param name="limit">How long to wait while no data arrives, or in all if transfers are failing.</param>
     /// <returns>False if the copy did not reach the revision in time, or has stopped updating.</returns>
-    public async Task<bool> ReachAsync(long revision, bool isTold, TimeSpan limit, CancellationToken cancel)
+    public async Task<bool> ReachAsync(long revision, bool hasEvent, TimeSpan limit, CancellationToken cancel)
     {
         var reached = _waiters.For(revision);
         var began = Time.GetTimestamp();
         var failedReads = Volatile.Read(ref _failedReads);
         var connection = _connection;
         var seenAt = began;
-        var pause = isTold ? TellingPause : FirstAskPause;
+        var pause = hasEvent ? EventWait : FirstAskPause;
         while (!reached.IsCompleted)
         {
             // Data is no sign of progress if reloads fail or a change keeps breaking off: both repeat without end.
@@ -169,20 +170,20 @@ internal sealed class DictionaryCopy<TValue>
                 connection = _connection;
                 seenAt = Time.GetTimestamp();
             }
-            else if (connection is { Watcher.IsConnected: true } && SilenceSince(seenAt) >= Patience)
+            else if (connection is { Watcher.IsConnected: true } && SilenceSince(seenAt) >= SilenceTimeout)
             {
                 Interlocked.Increment(ref _leftInARow);
                 connection.Leave();
             }
 
-            if (!isTold && connection is not null)
+            if (!hasEvent && connection is not null)
             {
-                _ = connection.Watcher.AskProgressAsync(); // Not awaited: a broken connection may not take it.
+                _ = connection.Watcher.RequestProgressAsync(); // Not awaited: a broken connection may not take it.
             }
 
             await reached.WaitAsync(pause, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancel.ThrowIfCancellationRequested();
-            isTold = false;
+            hasEvent = false;
             pause = pause < AskPauseMax ? 2 * pause : AskPauseMax;
         }
 
@@ -194,10 +195,10 @@ internal sealed class DictionaryCopy<TValue>
     {
         lock (_publishing)
         {
-            var reader = new ChangeQueue<TValue>(beginsWithAll ? DictionaryPicture<TValue>.Empty : _picture);
+            var reader = new ChangeQueue<TValue>(beginsWithAll ? DictionarySnapshot<TValue>.Empty : _snapshot);
             if (beginsWithAll)
             {
-                reader.Add(_picture, changes: null);
+                reader.Add(_snapshot, changes: null);
             }
 
             if (_hasEnded)
@@ -240,7 +241,7 @@ internal sealed class DictionaryCopy<TValue>
         _followed.TrySetResult();
         if (reason is not (null or ObjectDisposedException))
         {
-            _client.Logger.CopyEnded(reason, _codec.Name, _picture.Revision);
+            _client.Logger.CopyEnded(reason, _codec.Name, _snapshot.Revision);
         }
     }
 
@@ -258,7 +259,8 @@ internal sealed class DictionaryCopy<TValue>
     {
         var revision = 0L;
         var replaced = _client.ClusterReplaced;
-        var update = new PictureUpdate<TValue>(DictionaryPicture<TValue>.Empty with { Replaced = replaced }, _codec);
+        var update = new DictionarySnapshotBuilder<TValue>(
+            DictionarySnapshot<TValue>.Empty with { Replaced = replaced }, _codec);
         var all = _client.PagesAsync(_codec.Range, new ListOptions { SkipsCount = true, OnData = OnData }, cancel);
         await foreach (var page in all.ConfigureAwait(false))
         {
@@ -282,9 +284,9 @@ internal sealed class DictionaryCopy<TValue>
     {
         var options = new WatchOptions
         {
-            FromRevision = _picture.Revision + 1,
+            FromRevision = _snapshot.Revision + 1,
             TellsProgress = true,
-            Replaced = _picture.Replaced,
+            Replaced = _snapshot.Replaced,
             OnData = () =>
             {
                 _isReceiving = true;
@@ -295,16 +297,17 @@ internal sealed class DictionaryCopy<TValue>
         _connection = connection;
         try
         {
-            await foreach (var told in connection.Watcher.WithCancellation(connection.Left).ConfigureAwait(false))
+            await foreach (var batch in connection.Watcher.WithCancellation(connection.Left).ConfigureAwait(false))
             {
-                Take(told);
+                Take(batch);
                 if (connection.Watcher.IsCurrent)
                 {
                     _followed.TrySetResult();
                 }
-                else if (told.Changes.Count == 0)
+                else if (batch.Changes.Count == 0)
                 {
-                    _ = connection.Watcher.AskProgressAsync(); // The response shows when the new watch has caught up.
+                    // The response shows when the new watch has caught up.
+                    _ = connection.Watcher.RequestProgressAsync();
                 }
             }
         }
@@ -314,51 +317,52 @@ internal sealed class DictionaryCopy<TValue>
         }
     }
 
-    private void Take(KeyChanges told)
+    private void Take(KeyChanges batch)
     {
-        if (told.Changes.Count == 0 && _isReceiving)
+        if (batch.Changes.Count == 0 && _isReceiving)
         {
             _isReceiving = false; // Only a new stream reports progress in the middle of a change.
             Interlocked.Increment(ref _brokenTransfers);
         }
 
-        if (told.Revision <= _picture.Revision)
+        if (batch.Revision <= _snapshot.Revision)
         {
             return; // A lagging node reports its own, older revision.
         }
 
         Volatile.Write(ref _leftInARow, 0);
 
-        if (told.Changes.Count == 0)
+        if (batch.Changes.Count == 0)
         {
-            _picture = _picture with { Revision = told.Revision }; // There is no change to publish.
-            _waiters.Reached(told.Revision, _picture.Replaced);
+            _snapshot = _snapshot with { Revision = batch.Revision }; // There is no change to publish.
+            _waiters.Reached(batch.Revision, _snapshot.Replaced);
             return;
         }
 
         OnData();
-        var update = new PictureUpdate<TValue>(_picture, _codec);
-        foreach (var change in told.Changes)
+        var update = new DictionarySnapshotBuilder<TValue>(_snapshot, _codec);
+        foreach (var change in batch.Changes)
         {
-            update.Take(change);
+            update.Apply(change);
         }
 
-        Publish(update, told.Revision, update.Changes);
+        Publish(update, batch.Revision, update.Changes);
     }
 
-    private void Publish(PictureUpdate<TValue> update, long revision, List<DictionaryChange<TValue>>? changes)
+    private void Publish(
+        DictionarySnapshotBuilder<TValue> update, long revision, List<DictionaryChange<TValue>>? changes)
     {
         lock (_publishing)
         {
-            _picture = update.ToPicture(revision);
+            _snapshot = update.ToSnapshot(revision);
             foreach (var reader in _readers)
             {
-                reader.Add(_picture, changes);
+                reader.Add(_snapshot, changes);
             }
         }
 
         ForgetTransfers();
-        _waiters.Reached(revision, _picture.Replaced);
+        _waiters.Reached(revision, _snapshot.Replaced);
         foreach (var problem in update.Problems.Take(ProblemsLoggedMax))
         {
             _client.Logger.ValueUnreadable($"{problem.Key}", problem.Revision, problem.Problem);

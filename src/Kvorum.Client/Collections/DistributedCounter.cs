@@ -139,7 +139,7 @@ public sealed class DistributedCounter
             if (result.Succeeded)
             {
                 _last = new Reading(sum, result.Revision, stored);
-                additions.ForEach(addition => addition.Tell());
+                additions.ForEach(addition => addition.Complete());
                 return;
             }
 
@@ -198,7 +198,7 @@ public sealed class DistributedCounter
             sum = _sum ?? sum;
         }
 
-        public void Tell()
+        public void Complete()
         {
             if (_sum is { } sum)
             {

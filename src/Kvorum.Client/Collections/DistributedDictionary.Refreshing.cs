@@ -28,7 +28,7 @@ public sealed partial class DistributedDictionary<TValue>
     }
 
     /// <summary>Returns the snapshot to read from, after a refresh if the policy requires one.</summary>
-    private DictionaryPicture<TValue> Fresh()
+    private DictionarySnapshot<TValue> Fresh()
     {
         if (_policy.Kind is RefreshKind.Always or RefreshKind.AtMostEvery && Volatile.Read(ref _isDisposed) == 0)
         {
@@ -37,7 +37,7 @@ public sealed partial class DistributedDictionary<TValue>
                 .GetAwaiter().GetResult();
         }
 
-        return _copy.Picture;
+        return _copy.Snapshot;
     }
 
     private async Task RefreshIfDueAsync()
@@ -63,7 +63,7 @@ public sealed partial class DistributedDictionary<TValue>
 
     private bool IsDue() =>
         _client.Options.Time.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= _policy.Interval
-        || Volatile.Read(ref _mustShow) > Revision || _copy.Picture.Replaced.IsCancellationRequested;
+        || Volatile.Read(ref _mustShow) > Revision || _copy.Snapshot.Replaced.IsCancellationRequested;
 
     /// <summary>Watches the cluster only until the local copy has caught up. Calls must not overlap.</summary>
     private async Task RefreshOnceAsync(CancellationToken cancel)
@@ -92,7 +92,7 @@ public sealed partial class DistributedDictionary<TValue>
         var any = new ListOptions { Limit = 1, IsKeysOnly = true };
         var newest = await _client.ListAsync(_codec.Range, any, cancel).ConfigureAwait(false);
         var limit = _client.Options.Timeout;
-        if (!await _copy.ReachAsync(newest.Revision, isTold: false, limit, cancel).ConfigureAwait(false))
+        if (!await _copy.ReachAsync(newest.Revision, hasEvent: false, limit, cancel).ConfigureAwait(false))
         {
             throw new KvorumUnavailableException(
                 $"Dictionary '{Name}': the local copy did not reach revision {newest.Revision} within "
@@ -103,14 +103,14 @@ public sealed partial class DistributedDictionary<TValue>
     /// <summary>
     /// Ensures that this dictionary's reads see its write at the given revision, unless the copy is frozen.
     /// </summary>
-    /// <param name="isTold">
+    /// <param name="hasEvent">
     /// Whether the write certainly changed this dictionary, so that the watch delivers an event.
     /// </param>
-    private async Task ShowAsync(long revision, bool isTold, CancellationToken cancel)
+    private async Task MakeVisibleAsync(long revision, bool hasEvent, CancellationToken cancel)
     {
         if (Follows)
         {
-            var isShown = await _copy.ReachAsync(revision, isTold, _client.Options.Timeout, cancel)
+            var isShown = await _copy.ReachAsync(revision, hasEvent, _client.Options.Timeout, cancel)
                 .ConfigureAwait(false);
             if (!isShown)
             {

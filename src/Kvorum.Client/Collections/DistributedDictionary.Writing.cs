@@ -42,15 +42,15 @@ public sealed partial class DistributedDictionary<TValue>
         string key, TValue value, TimeSpan? ttl = null, CancellationToken cancel = default)
     {
         var at = At(key);
-        var left = _copy.Picture.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
+        var left = _copy.Snapshot.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
         var options = new PutOptions { Ttl = ttl };
         var revision = await _client.PutAsync(at, _codec.Encode(value), options, cancel).ConfigureAwait(false);
         if (ttl is null)
         {
-            await _client.EndLeftLeaseAsync(at, left, cancel).ConfigureAwait(false);
+            await _client.RevokeDetachedLeaseAsync(at, left, cancel).ConfigureAwait(false);
         }
 
-        await ShowAsync(revision, isTold: true, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(revision, hasEvent: true, cancel).ConfigureAwait(false);
         return revision;
     }
 
@@ -61,12 +61,12 @@ public sealed partial class DistributedDictionary<TValue>
     public async Task<bool> RemoveAsync(string key, CancellationToken cancel = default)
     {
         var at = At(key);
-        var left = _copy.Picture.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
+        var left = _copy.Snapshot.Values.GetValueOrDefault(key)?.LeaseId ?? 0;
         var done = await _client.CommitAsync(new Transaction().Then(Step.Delete(at)), options: null, cancel)
             .ConfigureAwait(false);
-        await _client.EndLeftLeaseAsync(at, left, cancel).ConfigureAwait(false);
+        await _client.RevokeDetachedLeaseAsync(at, left, cancel).ConfigureAwait(false);
         var wasThere = done.Steps[0].DeletedCount > 0;
-        await ShowAsync(done.Revision, wasThere, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(done.Revision, wasThere, cancel).ConfigureAwait(false);
         return wasThere;
     }
 
@@ -93,7 +93,7 @@ public sealed partial class DistributedDictionary<TValue>
             var done = await _client.CommitAsync(add, options: null, cancel).ConfigureAwait(false);
             if (done.Succeeded)
             {
-                await ShowAsync(done.Revision, isTold: true, cancel).ConfigureAwait(false);
+                await MakeVisibleAsync(done.Revision, hasEvent: true, cancel).ConfigureAwait(false);
                 return value;
             }
 
@@ -108,7 +108,7 @@ public sealed partial class DistributedDictionary<TValue>
         }
 
         var there = _codec.Decode(found);
-        await ShowAsync(there.Revision, isTold: true, cancel).ConfigureAwait(false);
+        await MakeVisibleAsync(there.Revision, hasEvent: true, cancel).ConfigureAwait(false);
         return there.Value;
     }
 
@@ -163,7 +163,7 @@ public sealed partial class DistributedDictionary<TValue>
         var done = await _client.CommitAsync(transaction, options: null, cancel).ConfigureAwait(false);
         if (HasWrites(done.Succeeded ? transaction.Message.Success : transaction.Message.Failure))
         {
-            await ShowAsync(done.Revision, isTold: false, cancel).ConfigureAwait(false);
+            await MakeVisibleAsync(done.Revision, hasEvent: false, cancel).ConfigureAwait(false);
         }
 
         return done;
@@ -212,7 +212,7 @@ public sealed partial class DistributedDictionary<TValue>
             var done = await _client.CommitAsync(replace, options: null, cancel).ConfigureAwait(false);
             if (done.Succeeded)
             {
-                await ShowAsync(done.Revision, isTold: true, cancel).ConfigureAwait(false);
+                await MakeVisibleAsync(done.Revision, hasEvent: true, cancel).ConfigureAwait(false);
                 return value;
             }
 

@@ -55,7 +55,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
     public string Name => _codec.Name;
 
     /// <summary>The revision of the store that the copy shows. Only a restore can lower it.</summary>
-    public long Revision => _copy.Picture.Revision;
+    public long Revision => _copy.Snapshot.Revision;
 
     /// <summary>
     /// Whether the local copy is caught up with a node that has a leader. Always false with the refresh policies
@@ -65,7 +65,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
     public bool IsCurrent => _copy.IsCurrent;
 
     /// <summary>The keys that are omitted because they are not text or their values cannot be deserialized.</summary>
-    public IReadOnlyCollection<string> UnreadableKeys => [.. _copy.Picture.Unreadable.Keys];
+    public IReadOnlyCollection<string> UnreadableKeys => [.. _copy.Snapshot.Unreadable.Keys];
 
     /// <summary>The number of readable entries in the local copy.</summary>
     public int Count => Fresh().Values.Count;
@@ -118,15 +118,15 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
     /// <exception cref="KvorumUnreadableValueException">The stored value cannot be deserialized.</exception>
     public bool TryGetValue(string key, [MaybeNullWhen(false)] out TValue value)
     {
-        var picture = Fresh();
-        if (picture.Values.TryGetValue(key, out var stored))
+        var snapshot = Fresh();
+        if (snapshot.Values.TryGetValue(key, out var stored))
         {
             value = stored.Value;
             return true;
         }
 
         value = default;
-        return picture.Unreadable.TryGetValue(key, out var problem) ? throw problem.ToException() : false;
+        return snapshot.Unreadable.TryGetValue(key, out var problem) ? throw problem.ToException() : false;
     }
 
     /// <summary>Enumerates the entries at a single revision, in no particular order.</summary>
@@ -171,7 +171,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
     /// </summary>
     public override string ToString()
     {
-        var values = _copy.Picture.Values;
+        var values = _copy.Snapshot.Values;
         var shown = values.OrderBy(pair => pair.Key, StringComparer.Ordinal).Take(PrintedEntriesMax)
             .Select(pair => FormattableString.Invariant($"{pair.Key}: {pair.Value.Value}"))
             .Select(entry => entry.Length > PrintedLengthMax ? $"{entry[..PrintedLengthMax]}…" : entry);

@@ -108,9 +108,9 @@ public sealed class DistributedList<T>
 
             var options = new WatchOptions { FromRevision = revision + 1, SkipsDeletes = true, Replaced = replaced };
             await using var changes = _client.Watch(_range, options).GetAsyncEnumerator(cancel);
-            while (await NextAsync(changes).ConfigureAwait(false) is { } told)
+            while (await NextAsync(changes).ConfigureAwait(false) is { } batch)
             {
-                foreach (var item in told)
+                foreach (var item in batch)
                 {
                     last = item.Position;
                     yield return item;

@@ -101,10 +101,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             Volatile.Write(ref _ahead, []); // Concurrent callers read the front again until this one has an item.
             var (items, values) = await ReadValuesAsync(ahead.Take(count), cancel).ConfigureAwait(false);
             if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancel)
-                .ConfigureAwait(false) is ({ } place, _))
+                .ConfigureAwait(false) is ({ } index, _))
             {
-                Volatile.Write(ref _ahead, [.. ahead.SkipWhile(item => item.Key != items[place].Key).Skip(1)]);
-                return (values[place], null);
+                Volatile.Write(ref _ahead, [.. ahead.SkipWhile(item => item.Key != items[index].Key).Skip(1)]);
+                return (values[index], null);
             }
         }
     }
@@ -257,9 +257,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     {
         try
         {
-            var (place, result) = await FirstOfAsync(items, Mark, cancel).ConfigureAwait(false);
+            var (index, result) = await FirstOfAsync(items, Mark, cancel).ConfigureAwait(false);
             var item = result.Steps.Count > 0 ? result.Steps[^1].Item
-                : place is null ? null
+                : index is null ? null
                 : await FindMarkedAsync(items, lease).ConfigureAwait(false);
             if (item is null)
             {
@@ -268,7 +268,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
             var marker = keys.MarkerOf(item.Key);
             return new Reservation(
-                new LockPlace(lease, marker, item.ModRevision, item.ModRevision), item, marker,
+                new LockOwnerKey(lease, marker, item.ModRevision, item.ModRevision), item, marker,
                 QueueKeys.AttemptOf(item) - 1);
         }
         catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
@@ -291,9 +291,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     {
         var reads = new Transaction().Then([.. items.Select(item => Step.Get(keys.MarkerOf(item.Key)))]);
         var read = await client.CommitAsync(reads).ConfigureAwait(false);
-        var place = read.Steps.ToList().FindIndex(step => step.Item?.LeaseId == lease.Id);
-        var found = place < 0 ? null : await client.GetAsync(items[place].Key).ConfigureAwait(false);
-        return found is not null && found.ModRevision == read.Steps[place].Item?.ModRevision ? found : null;
+        var index = read.Steps.ToList().FindIndex(step => step.Item?.LeaseId == lease.Id);
+        var found = index < 0 ? null : await client.GetAsync(items[index].Key).ConfigureAwait(false);
+        return found is not null && found.ModRevision == read.Steps[index].Item?.ModRevision ? found : null;
     }
 
     /// <summary>Reserves by moving the item to a key that names the lease, which needs no room in any quota.</summary>
@@ -310,15 +310,15 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             var key = writer.KeyOf(new QueueId(ItemState.Held, lease.Id, attempt));
             try
             {
-                var (place, result) = await FirstOfAsync(
+                var (index, result) = await FirstOfAsync(
                     [item], _ => [Step.Delete(item.Key), Step.Put(key, item.Value, item.LeaseId)], cancel)
                     .ConfigureAwait(false);
-                if (place is not null)
+                if (index is not null)
                 {
                     var revision = result.Revision;
                     var held = new KeyValue(key, item.Value, revision, revision, Version: 1, item.LeaseId);
                     return new Reservation(
-                        new LockPlace(lease, key, revision, revision), held, keys.MarkerOf(key), attempt);
+                        new LockOwnerKey(lease, key, revision, revision), held, keys.MarkerOf(key), attempt);
                 }
             }
             catch (KvorumRefusedException e) when (e.IsTooLarge || e.IsQuotaExceeded)
@@ -348,13 +348,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         // Cancelling the commit could remove or reserve an item that no consumer receives. Its timeout limits it.
         cancel.ThrowIfCancellationRequested();
         var result = await client.CommitAsync(all, options: null, CancellationToken.None).ConfigureAwait(false);
-        var place = 0;
-        for (; result is { Succeeded: false, Steps: [{ Inner: { } inner }] }; place++)
+        var index = 0;
+        for (; result is { Succeeded: false, Steps: [{ Inner: { } inner }] }; index++)
         {
             result = inner;
         }
 
-        return (result.Succeeded || place < items.Count - 1 ? place : null, result);
+        return (result.Succeeded || index < items.Count - 1 ? index : null, result);
     }
 
     private void Pass(KeyValue stuck, KvorumClientException error)

@@ -41,21 +41,21 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 
         // Order items by the revision at which they joined the queue. A failed item joins it anew.
         var moving = enqueued.Items.Where(item => !unmovable.Contains(item.Key)).ToArray();
-        var places = byState[false].Concat(held.Items).Where(item => !unmovable.Contains(item.Key))
+        var positions = byState[false].Concat(held.Items).Where(item => !unmovable.Contains(item.Key))
             .Select(item => (Item: item, Place: QueueId.Of(item.Key.Span).IsAtFront ? 0 : item.CreateRevision))
             .Concat(moving.Select((item, i) => (Item: item, Place: moving[i..].Min(Created))))
             .Concat(enqueued.Items.Concat(byState[false]).Concat(held.Items)
                 .Where(item => unmovable.Contains(item.Key) && !isLeftOut(item))
                 .Select(item => (Item: item, Place: item.ModRevision)))
             .ToList();
-        var rival = places.Count == 0 ? long.MaxValue : places.Min(one => one.Place);
+        var rival = positions.Count == 0 ? long.MaxValue : positions.Min(one => one.Place);
         var unordered = await _unordered.ReadAsync(rival, unmovable, cancel).ConfigureAwait(false);
 
         // Ignore items created after the first read, because they could overtake one that it missed.
-        places.AddRange(unordered.Places.Where(one => one.Item.CreateRevision <= enqueued.Revision));
+        positions.AddRange(unordered.Places.Where(one => one.Item.CreateRevision <= enqueued.Revision));
         return new QueueFront(
             [
-                .. places.OrderBy(one => one.Place)
+                .. positions.OrderBy(one => one.Place)
                     .TakeWhile((one, i) => i < FrontMax && (i == 0 || one.Place <= unordered.KnownTo))
                     .Select(one => one.Item),
             ],

@@ -44,10 +44,10 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
             await Task.Delay(PollPause, client.Time, cancel).ConfigureAwait(false);
         }
 
-        bool IsDue(KeyChanges told)
+        bool IsDue(KeyChanges batch)
         {
             var hadFree = free.Count > 0;
-            foreach (var change in keys.ChangesOf(told.Changes.Select(one => (one.Key, one.Revision, one.IsDelete))))
+            foreach (var change in keys.ChangesOf(batch.Changes.Select(one => (one.Key, one.Revision, one.IsDelete))))
             {
                 _ = change.IsFree ? free.Add(change.Marker) : free.Remove(change.Marker);
             }

@@ -126,7 +126,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     /// </summary>
     public Task RefundAsync(Reservation own)
     {
-        var lease = own.Place.Lease.Id;
+        var lease = own.OwnerKey.Lease.Id;
         var to = KeyOf(own.IsMarked
             ? new QueueId(ItemState.Retry, own.Item.ModRevision, own.Attempt - 1)
             : new QueueId(ItemState.Held, lease, own.Attempt - 1));

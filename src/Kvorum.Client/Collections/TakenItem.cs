@@ -23,7 +23,7 @@ public sealed class TakenItem<T> : HeldLock
 
     internal TakenItem(
         KvorumClient client, QueueWriter writer, Reservation own, T value, int? attemptsMax, Func<bool> isStopping)
-        : base(client, own.Place, isWatched: false)
+        : base(client, own.OwnerKey, isWatched: false)
     {
         _client = client;
         _writer = writer;
@@ -32,7 +32,7 @@ public sealed class TakenItem<T> : HeldLock
         _isStopping = isStopping;
         Value = value;
         _refund = new(RefundAsync);
-        own.Place.Lease.Protect(() => _refund.Value);
+        own.OwnerKey.Lease.Protect(() => _refund.Value);
     }
 
     public T Value { get; }
@@ -82,7 +82,7 @@ public sealed class TakenItem<T> : HeldLock
     private async Task RefundAsync()
     {
         BackgroundCalls.Begin();
-        if (_isCompleted || !_isStopping() || _own.Place.Lease.IsReplaced)
+        if (_isCompleted || !_isStopping() || _own.OwnerKey.Lease.IsReplaced)
         {
             return;
         }

@@ -29,7 +29,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
             var (free, rest) = await CheckAsync([.. scan.Keys.Where(key => !skipped.Contains(key))], cancel)
                 .ConfigureAwait(false);
             Interlocked.CompareExchange(ref _scan, scan with { Keys = rest }, scan);
-            if (Math.Min(rival, free.Count == 0 ? long.MaxValue : free.Min(PlaceOf)) <= scan.KnownTo)
+            if (Math.Min(rival, free.Count == 0 ? long.MaxValue : free.Min(PositionOf)) <= scan.KnownTo)
             {
                 return Result(free, scan.KnownTo);
             }
@@ -50,7 +50,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         var oldest = KeysOnly with { Order = KeyOrder.CreateRevision, Limit = limit };
         var page = await client.ListAsync(keys.Unordered, oldest, cancel).ConfigureAwait(false);
         var items = page.Items.Where(item => !IsDelay(marked.GetValueOrDefault(keys.MarkerOf(item.Key))))
-            .Where(item => !skipped.Contains(item.Key)).OrderBy(PlaceOf).ToList();
+            .Where(item => !skipped.Contains(item.Key)).OrderBy(PositionOf).ToList();
         var knownTo = page.HasMore ? page.Items[^1].CreateRevision : page.Revision;
         Volatile.Write(ref _scan, new Scan([.. items.Select(item => item.Key)], knownTo, replaced));
         return Result(items.Where(item => !marked.ContainsKey(keys.MarkerOf(item.Key))), knownTo);
@@ -59,7 +59,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     /// <summary>
     /// An item's position: its create revision for the first two attempts, and its mod revision afterwards.
     /// </summary>
-    private static long PlaceOf(KeyValue item) =>
+    private static long PositionOf(KeyValue item) =>
         item.Version > QueueWriter.AttemptsInPlace ? item.ModRevision : item.CreateRevision;
 
     /// <summary>
@@ -68,7 +68,7 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
     private static bool IsDelay(KeyValue? marker) => marker is { Version: > 1 };
 
     private static (List<(KeyValue, long)>, long) Result(IEnumerable<KeyValue> free, long knownTo) =>
-        ([.. free.OrderBy(PlaceOf).Take(QueueReader.FrontMax).Select(item => (item, PlaceOf(item)))], knownTo);
+        ([.. free.OrderBy(PositionOf).Take(QueueReader.FrontMax).Select(item => (item, PositionOf(item)))], knownTo);
 
     /// <returns>The first available items, and the keys that should stay cached.</returns>
     private async Task<(List<KeyValue> Free, Bytes[] Keys)> CheckAsync(Bytes[] known, CancellationToken cancel)

@@ -8,7 +8,7 @@ namespace Kvorum.Client;
 /// Grants a client's leases, and revokes those that nobody uses: in the background until the cluster confirms it, and a
 /// last time when the client is disposed. Thread-safe.
 /// </summary>
-internal sealed class ClientLeases(Caller caller)
+internal sealed class ClientLeases(RetryingInvoker invoker)
 {
     /// <summary>The most leases that wait for revocation. Any more are left to expire.</summary>
     private const int WaitingMax = 10_000;
@@ -36,9 +36,9 @@ internal sealed class ClientLeases(Caller caller)
     public async Task<Lease> GrantRenewedAsync(TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
         var id = DrawId();
-        var asked = caller.Time.GetTimestamp();
+        var asked = invoker.Time.GetTimestamp();
         var granted = await GrantAsync(id, ttl, options, cancel).ConfigureAwait(false);
-        var lease = new Lease(caller, this, id, granted, asked);
+        var lease = new Lease(invoker, this, id, granted, asked);
         if (options is LeaseOptions { ProtectsWork: true })
         {
             lease.Protect(Nothing);
@@ -106,7 +106,7 @@ internal sealed class ClientLeases(Caller caller)
     /// <param name="limit">How long the caller waits before it closes the connections.</param>
     public Task CloseAsync(TimeSpan limit)
     {
-        caller.BeginClosing();
+        invoker.BeginClosing();
         KeyValuePair<long, Func<Task>>[] ending;
         lock (_lock)
         {
@@ -153,9 +153,9 @@ internal sealed class ClientLeases(Caller caller)
 
     private void RequireOpen()
     {
-        if (caller.Closing.IsCancellationRequested)
+        if (invoker.Closing.IsCancellationRequested)
         {
-            throw Caller.Disposed();
+            throw RetryingInvoker.Disposed();
         }
     }
 
@@ -202,8 +202,8 @@ internal sealed class ClientLeases(Caller caller)
             try
             {
                 var grant = new V3.LeaseGrantRequest { TTL = seconds, ID = id };
-                var answer = await caller.UntilClosedAsync(method, grant, timeout).ConfigureAwait(false);
-                return TimeSpan.FromSeconds(answer.TTL);
+                var response = await invoker.UntilClosedAsync(method, grant, timeout).ConfigureAwait(false);
+                return TimeSpan.FromSeconds(response.TTL);
             }
             catch (KvorumRefusedException e) when (e.Causes is FailureCauses.LeaseExists)
             {
@@ -217,7 +217,7 @@ internal sealed class ClientLeases(Caller caller)
             }
 
             var find = new V3.LeaseTimeToLiveRequest { ID = id };
-            var found = await caller.ReadAsync(EtcdMethods.LeaseTimeToLive, find, timeout, CancellationToken.None)
+            var found = await invoker.ReadAsync(EtcdMethods.LeaseTimeToLive, find, timeout, CancellationToken.None)
                 .ConfigureAwait(false);
             return found.TTL < 0
                 ? throw new KvorumUnavailableException("The lease expired before its grant was confirmed.")
@@ -242,7 +242,7 @@ internal sealed class ClientLeases(Caller caller)
         {
             while (!await TryRevokeAsync(id).ConfigureAwait(false))
             {
-                await Task.Delay(RetryPause, caller.Time, caller.Closed)
+                await Task.Delay(RetryPause, invoker.Time, invoker.Closed)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
@@ -267,7 +267,7 @@ internal sealed class ClientLeases(Caller caller)
 
         try
         {
-            await caller.UntilClosedAsync(EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, timeout)
+            await invoker.UntilClosedAsync(EtcdMethods.LeaseRevoke, new V3.LeaseRevokeRequest { ID = id }, timeout)
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (e is KvorumUnavailableException or KvorumOutcomeUnknownException)

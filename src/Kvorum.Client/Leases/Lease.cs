@@ -21,7 +21,7 @@ public sealed class Lease : IAsyncDisposable
     /// <summary>How long a call waits for the holder's callbacks, which may themselves wait for that call.</summary>
     private static readonly TimeSpan CallbackWaitMax = TimeSpan.FromSeconds(1);
 
-    private readonly Caller _caller;
+    private readonly RetryingInvoker _invoker;
     private readonly ClientLeases _leases;
     private readonly CancellationTokenSource _stop;
     private readonly CancellationTokenSource _lost = new();
@@ -36,21 +36,21 @@ public sealed class Lease : IAsyncDisposable
     /// <summary><see cref="Lost"/> fired because of a release, not a loss.</summary>
     private volatile bool _isReleased;
 
-    internal Lease(Caller caller, ClientLeases leases, long id, TimeSpan ttl, long grantedAt)
+    internal Lease(RetryingInvoker invoker, ClientLeases leases, long id, TimeSpan ttl, long grantedAt)
     {
-        _caller = caller;
+        _invoker = invoker;
         _leases = leases;
         Id = id;
         Ttl = ttl;
         _renewedAt = grantedAt;
-        _replaced = caller.History.LeasesEnded;
+        _replaced = invoker.History.LeasesEnded;
         Lost = _lost.Token;
         _onReplaced = _replaced.UnsafeRegister(_ => Lose("the cluster was restored or replaced"), null);
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(caller.Closing);
-        _deadline = caller.Time.CreateTimer(
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(invoker.Closing);
+        _deadline = invoker.Time.CreateTimer(
             static lease => ((Lease)lease!).OnDeadline(), this, Shorter(Left), Timeout.InfiniteTimeSpan);
         _renewing = RenewAsync(_stop.Token);
-        caller.Leases.Add(this);
+        invoker.Leases.Add(this);
     }
 
     /// <summary>The lease's id, for <see cref="PutOptions.LeaseId"/>.</summary>
@@ -72,7 +72,7 @@ public sealed class Lease : IAsyncDisposable
     {
         get
         {
-            var left = Ttl - _caller.Time.GetElapsedTime(Volatile.Read(ref _renewedAt));
+            var left = Ttl - _invoker.Time.GetElapsedTime(Volatile.Read(ref _renewedAt));
             return left > TimeSpan.Zero && !IsReplaced ? left : TimeSpan.Zero;
         }
     }
@@ -96,7 +96,7 @@ public sealed class Lease : IAsyncDisposable
             return;
         }
 
-        _caller.Leases.Remove(this);
+        _invoker.Leases.Remove(this);
         await _stop.CancelAsync().ConfigureAwait(false);
         await _renewing.ConfigureAwait(false);
         await _deadline.DisposeAsync().ConfigureAwait(false);
@@ -141,16 +141,16 @@ public sealed class Lease : IAsyncDisposable
             return;
         }
 
-        _caller.Leases.Remove(this);
+        _invoker.Leases.Remove(this);
         _leases.Forget(Id); // Its holder may never dispose it.
-        _caller.Logger.LeaseLost(ToString(), reason);
+        _invoker.Logger.LeaseLost(ToString(), reason);
         try
         {
             _lost.Cancel();
         }
         catch (AggregateException e)
         {
-            _caller.Logger.CallbackFailed(e, ToString());
+            _invoker.Logger.CallbackFailed(e, ToString());
         }
     }
 
@@ -191,7 +191,7 @@ public sealed class Lease : IAsyncDisposable
         }
         catch (AggregateException e)
         {
-            _caller.Logger.CallbackFailed(e, ToString());
+            _invoker.Logger.CallbackFailed(e, ToString());
         }
     }
 
@@ -212,7 +212,7 @@ public sealed class Lease : IAsyncDisposable
         var pause = Shorter(Ttl / RenewalsPerTtl);
         while (!Lost.IsCancellationRequested)
         {
-            await Task.Delay(pause, _caller.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(pause, _invoker.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var left = Left;
             if (stop.IsCancellationRequested || left <= TimeSpan.Zero)
             {
@@ -228,12 +228,12 @@ public sealed class Lease : IAsyncDisposable
     /// <returns>False if an immediate retry may help.</returns>
     private async Task<bool> RenewOnceAsync(TimeSpan left, CancellationToken stop)
     {
-        var asked = _caller.Time.GetTimestamp();
+        var asked = _invoker.Time.GetTimestamp();
         try
         {
-            var answer = await _caller.RepeatableAsync(
+            var response = await _invoker.RepeatableAsync(
                 EtcdMethods.LeaseKeepAlive, new V3.LeaseKeepAliveRequest { ID = Id }, left, stop).ConfigureAwait(false);
-            if (answer.TTL <= 0)
+            if (response.TTL <= 0)
             {
                 Lose("it expired or was revoked");
                 return false;
@@ -245,7 +245,7 @@ public sealed class Lease : IAsyncDisposable
         }
         catch (KvorumClientException e)
         {
-            _caller.Logger.RenewalFailed(ToString(), e.Message, Left);
+            _invoker.Logger.RenewalFailed(ToString(), e.Message, Left);
             return e is KvorumRefusedException { IsAccessError: true };
         }
         catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException)

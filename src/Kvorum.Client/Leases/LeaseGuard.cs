@@ -8,7 +8,7 @@ namespace Kvorum.Client;
 /// are leases, a dedicated thread signals those that have expired. If renewals are late and the pool has a backlog, a
 /// second thread renews them. Thread-safe.
 /// </summary>
-internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
+internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions options)
 {
     /// <summary>
     /// The renewals per blocking call. Each request takes at most 16 bytes, and each response less than 100.
@@ -75,7 +75,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
 
             // Without a backlog the cluster is the cause, and the ordinary renewals are already trying.
             if (late.Count > 0 && ThreadPool.PendingWorkItemCount > 0 && renewing is not { IsAlive: true }
-                && !caller.Closing.IsCancellationRequested)
+                && !invoker.Closing.IsCancellationRequested)
             {
                 renewing = Start("Kvorum lease renewal", () => Renew(late));
             }
@@ -105,8 +105,8 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
 
     private void Renew(List<Lease> late)
     {
-        var endpoints = caller.Pool.Known;
-        var endpoint = endpoints[(int)((uint)(caller.Pool.Preferred + _failures) % endpoints.Length)];
+        var endpoints = invoker.Pool.Known;
+        var endpoint = endpoints[(int)((uint)(invoker.Pool.Preferred + _failures) % endpoints.Length)];
         if (endpoint.Url == KvorumClientOptions.InProcessUrl)
         {
             _failures++;
@@ -120,8 +120,8 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
             string? problem;
             try
             {
-                problem = Renew(endpoint, batch, caller.Login.CurrentFor(endpoint), limit)
-                    || (caller.Login.TryLogInBlocking(endpoint, limit, out var token)
+                problem = Renew(endpoint, batch, invoker.Login.CurrentFor(endpoint), limit)
+                    || (invoker.Login.TryLogInBlocking(endpoint, limit, out var token)
                         && Renew(endpoint, batch, token, limit))
                     ? null
                     : "the request was refused";
@@ -134,7 +134,7 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
             if (problem is not null)
             {
                 _failures++;
-                caller.Logger.BusyRenewalFailed(endpoint.Name, problem.TrimEnd('.'));
+                invoker.Logger.BusyRenewalFailed(endpoint.Name, problem.TrimEnd('.'));
                 return;
             }
         }
@@ -143,15 +143,15 @@ internal sealed class LeaseGuard(Caller caller, KvorumClientOptions options)
     /// <returns>Whether every lease got a response.</returns>
     private bool Renew(Endpoint endpoint, Lease[] batch, string? token, TimeSpan limit)
     {
-        var asked = caller.Time.GetTimestamp();
-        var sent = caller.History.Now;
+        var asked = invoker.Time.GetTimestamp();
+        var sent = invoker.History.Now;
         var requests = batch.Select(lease => new V3.LeaseKeepAliveRequest { ID = lease.Id });
         var responses = BlockingCall.Run(endpoint, options.Tls, EtcdMethods.LeaseKeepAlive, requests, token, limit);
         foreach (var (lease, response) in batch.Zip(responses).Where(pair => pair.First.Id == pair.Second.ID))
         {
             if (response.Header is { } header)
             {
-                caller.History.Observe(sent, header.ClusterId, header.Revision, hints: default, isLinearizable: false);
+                invoker.History.Observe(sent, header.ClusterId, header.Revision, hints: default, isLinearizable: false);
             }
 
             if (response.TTL > 0)

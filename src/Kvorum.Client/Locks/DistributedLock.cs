@@ -67,7 +67,7 @@ public sealed class DistributedLock
     /// </remarks>
     /// <exception cref="KvorumUnavailableException">The time ran out in an outage; nothing is held.</exception>
     public async Task<HeldLock?> TryAcquireAsync(TimeSpan wait, CancellationToken cancel = default) =>
-        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } place
-            ? new HeldLock(_client, place)
+        await _queue.AcquireAsync(value: null, wait, cancel).ConfigureAwait(false) is { } ownerKey
+            ? new HeldLock(_client, ownerKey)
             : null;
 }

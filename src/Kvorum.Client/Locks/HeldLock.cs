@@ -21,14 +21,14 @@ public class HeldLock : IAsyncDisposable
     private int _isDisposed;
 
     /// <param name="isWatched">Whether to watch the key, so that its deletion counts as a loss.</param>
-    internal HeldLock(KvorumClient client, LockPlace place, bool isWatched = true)
+    internal HeldLock(KvorumClient client, LockOwnerKey ownerKey, bool isWatched = true)
     {
         _client = client;
-        _lease = place.Lease;
+        _lease = ownerKey.Lease;
         _lease.Protect(static () => Task.CompletedTask);
-        Key = place.Key;
-        Token = place.Token;
-        _watching = isWatched ? WatchAsync(place.SeenRevision, _stop.Token) : Task.CompletedTask;
+        Key = ownerKey.Key;
+        Token = ownerKey.Token;
+        _watching = isWatched ? WatchAsync(ownerKey.SeenRevision, _stop.Token) : Task.CompletedTask;
     }
 
     /// <summary>This holder's key. The lock is held as long as the key exists.</summary>
@@ -141,7 +141,7 @@ public class HeldLock : IAsyncDisposable
             try
             {
                 var options = new WatchOptions { FromRevision = seenRevision + 1, SkipsPuts = true };
-                var isGone = await _client.ForChangeAsync(range, options, told => told.Changes.Count > 0, stop)
+                var isGone = await _client.ForChangeAsync(range, options, reported => reported.Changes.Count > 0, stop)
                     .ConfigureAwait(false);
                 var found = isGone ? null : await _client.ListAsync(range, cancel: stop).ConfigureAwait(false);
                 if (found is null || found.Items.Count == 0 || found.Items[0].CreateRevision != Token)

@@ -8,14 +8,14 @@ internal static class KeyWait
     /// False if changes were compacted before they were delivered. The caller must then read the keys again.
     /// </returns>
     public static async Task<bool> ForChangeAsync(
-        this KvorumClient client, KeyRange range, WatchOptions options, Predicate<KeyChanges> isMeant,
+        this KvorumClient client, KeyRange range, WatchOptions options, Predicate<KeyChanges> matches,
         CancellationToken cancel)
     {
         try
         {
-            await foreach (var told in client.Watch(range, options).WithCancellation(cancel).ConfigureAwait(false))
+            await foreach (var reported in client.Watch(range, options).WithCancellation(cancel).ConfigureAwait(false))
             {
-                if (isMeant(told))
+                if (matches(reported))
                 {
                     return true;
                 }

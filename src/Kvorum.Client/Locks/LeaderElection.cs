@@ -55,8 +55,8 @@ public sealed class LeaderElection
     /// <remarks>An outage does not end the wait.</remarks>
     public async Task<Leadership> CampaignAsync(Bytes value, CancellationToken cancel = default)
     {
-        var place = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false);
-        return new Leadership(_client, place!); // An infinite wait never returns null.
+        var ownerKey = await _queue.AcquireAsync(value, Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(false);
+        return new Leadership(_client, ownerKey!); // An infinite wait never returns null.
     }
 
     /// <summary>Returns the current leader.</summary>
@@ -74,20 +74,21 @@ public sealed class LeaderElection
     /// <remarks>An outage does not end the enumeration.</remarks>
     public async IAsyncEnumerable<KeyValue?> ObserveAsync([EnumeratorCancellation] CancellationToken cancel = default)
     {
-        var (told, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
+        var (reported, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
         var replaced = _client.ClusterReplaced;
-        yield return told;
+        yield return reported;
         while (true)
         {
-            var key = told?.Key;
+            var key = reported?.Key;
             await _client.ForChangeAsync(
                 _queue.Range, new WatchOptions { FromRevision = revision + 1, Replaced = replaced },
-                told => key is null || told.Changes.Any(change => change.Key == key), cancel).ConfigureAwait(false);
+                reported => key is null || reported.Changes.Any(change => change.Key == key),
+                cancel).ConfigureAwait(false);
             (var leader, revision) = await FindWhenUpAsync(cancel).ConfigureAwait(false);
             replaced = _client.ClusterReplaced;
-            if (leader != told)
+            if (leader != reported)
             {
-                told = leader;
+                reported = leader;
                 yield return leader;
             }
         }
@@ -99,7 +100,7 @@ public sealed class LeaderElection
     private async Task<(KeyValue? Leader, long Revision)> FindAsync(CallOptions? options, CancellationToken cancel)
     {
         var first = new ListOptions { Timeout = options?.Timeout, Order = KeyOrder.CreateRevision, Limit = 1 };
-        var (places, revision) = await _queue.ListAsync(first, cancel).ConfigureAwait(false);
-        return (places.Count > 0 ? places[0] : null, revision);
+        var (contenders, revision) = await _queue.ListAsync(first, cancel).ConfigureAwait(false);
+        return (contenders.Count > 0 ? contenders[0] : null, revision);
     }
 }

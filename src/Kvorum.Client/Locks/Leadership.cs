@@ -6,8 +6,8 @@ namespace Kvorum.Client;
 /// </summary>
 public sealed class Leadership : HeldLock
 {
-    internal Leadership(KvorumClient client, LockPlace place)
-        : base(client, place)
+    internal Leadership(KvorumClient client, LockOwnerKey ownerKey)
+        : base(client, ownerKey)
     {
     }
 

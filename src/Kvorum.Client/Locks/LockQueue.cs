@@ -29,7 +29,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
     /// The maximum wait. Zero checks once, and <see cref="Timeout.InfiniteTimeSpan"/> has no limit.
     /// </param>
     /// <returns>Null on timeout. After a timeout or an exception, the contender has left the queue.</returns>
-    public async Task<LockPlace?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancel)
+    public async Task<LockOwnerKey?> AcquireAsync(Bytes? value, TimeSpan wait, CancellationToken cancel)
     {
         using var limit = new WaitLimit(wait, client.Options);
         using var span = LockSpans.Start(Kind);
@@ -37,9 +37,9 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         Lease? waiting = null;
         try
         {
-            var place = await RunAsync().ConfigureAwait(false);
-            span?.SetOutcome(isAcquired: place is not null);
-            return place;
+            var ownerKey = await RunAsync().ConfigureAwait(false);
+            span?.SetOutcome(isAcquired: ownerKey is not null);
+            return ownerKey;
         }
         catch (KvorumUnavailableException e) when (
             e.IsOutage && client.Options.WaitsThroughOutages && waiting?.Left > TimeSpan.Zero)
@@ -54,7 +54,7 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             throw;
         }
 
-        async Task<LockPlace?> RunAsync()
+        async Task<LockOwnerKey?> RunAsync()
         {
             try
             {
@@ -86,21 +86,21 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         while (true)
         {
             var found = await client.ListAsync(Range, page, cancel).ConfigureAwait(false);
-            KeyValue[] places = [.. found.Items.Where(IsPlace)];
-            if (places.Length >= wanted || !found.HasMore)
+            KeyValue[] contenders = [.. found.Items.Where(IsContender)];
+            if (contenders.Length >= wanted || !found.HasMore)
             {
-                return (places, found.Revision);
+                return (contenders, found.Revision);
             }
 
             page = page with { Limit = 2 * page.Limit };
         }
     }
 
-    private bool IsPlace(KeyValue item) =>
+    private bool IsContender(KeyValue item) =>
         item.LeaseId != 0
         && item.Key == string.Create(CultureInfo.InvariantCulture, $"{name}/{item.LeaseId:x}");
 
-    private async Task<LockPlace?> AcquireAsync(
+    private async Task<LockOwnerKey?> AcquireAsync(
         Lease lease, Bytes? value, WaitLimit limit, Action onHeld, CancellationToken cancel)
     {
         Bytes key = $"{name}/{lease}";
@@ -117,29 +117,29 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         };
         for (var onWaiting = OnWaiting; ; onWaiting = null)
         {
-            var isLastLook = limit.Over.IsCancellationRequested;
-            var (places, revision) = await ListAsync(options with { Timeout = limit.RequestTimeout }, cancel)
+            var isLastCheck = limit.Over.IsCancellationRequested;
+            var (contenders, revision) = await ListAsync(options with { Timeout = limit.RequestTimeout }, cancel)
                 .ConfigureAwait(false);
-            if (places.Count == 0 || places[0].Key != key || lease.IsReplaced)
+            if (contenders.Count == 0 || contenders[0].Key != key || lease.IsReplaced)
             {
                 lease.Lose($"the key {key} was deleted or restored");
                 throw new OperationCanceledException(cancel); // LeasedWork then retries with a new lease and key.
             }
 
-            var before = places.Skip(1).Take(holdersMax).Select(item => item.Key).ToHashSet();
+            var before = contenders.Skip(1).Take(holdersMax).Select(item => item.Key).ToHashSet();
             if (before.Count < holdersMax)
             {
-                return new LockPlace(lease, key, token, revision);
+                return new LockOwnerKey(lease, key, token, revision);
             }
 
             limit.OnHeld();
-            if (isLastLook)
+            if (isLastCheck)
             {
                 return null;
             }
 
             onHeld();
-            onWaiting?.Invoke(places[1]);
+            onWaiting?.Invoke(contenders[1]);
             await WaitForDeleteAsync(before, revision + 1, limit.Over, cancel).ConfigureAwait(false);
         }
     }
@@ -173,19 +173,19 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
 
     /// <summary>Completes when one of the keys is deleted or the wait times out.</summary>
     private async Task WaitForDeleteAsync(
-        HashSet<Bytes> before, long fromRevision, CancellationToken patience, CancellationToken cancel)
+        HashSet<Bytes> before, long fromRevision, CancellationToken deadline, CancellationToken cancel)
     {
         // Watch a single predecessor if possible, so that a release wakes only one waiter.
         var range = before.Count == 1 ? KeyRange.Of(before.First()) : Range;
         var options = new WatchOptions { FromRevision = fromRevision, SkipsPuts = true };
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(patience, cancel);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline, cancel);
         try
         {
             await client.ForChangeAsync(
-                range, options, told => told.Changes.Any(change => before.Contains(change.Key)), either.Token)
+                range, options, reported => reported.Changes.Any(change => before.Contains(change.Key)), either.Token)
                 .ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (patience.IsCancellationRequested && !cancel.IsCancellationRequested)
+        catch (OperationCanceledException) when (deadline.IsCancellationRequested && !cancel.IsCancellationRequested)
         {
             // The wait has timed out, and the caller checks the queue one last time.
         }
@@ -195,4 +195,4 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
 /// <summary>The key and lease that represent ownership of a lock, semaphore slot, leadership or queue item.</summary>
 /// <param name="Token">The revision that created the key.</param>
 /// <param name="SeenRevision">A revision at which the key is known to have existed.</param>
-internal sealed record LockPlace(Lease Lease, Bytes Key, long Token, long SeenRevision);
+internal sealed record LockOwnerKey(Lease Lease, Bytes Key, long Token, long SeenRevision);

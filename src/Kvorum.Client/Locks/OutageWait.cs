@@ -9,9 +9,9 @@ internal static class OutageWait
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Retries a call for as long as it fails without effect because of an outage.</summary>
-    /// <param name="patience">Ends the retries: once it is cancelled, the next failure is thrown.</param>
+    /// <param name="deadline">Ends the retries: once it is cancelled, the next failure is thrown.</param>
     public static async Task<T> ThroughOutagesAsync<T>(
-        this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken patience = default)
+        this KvorumClient client, Func<Task<T>> call, CancellationToken cancel, CancellationToken deadline = default)
     {
         while (true)
         {
@@ -20,7 +20,7 @@ internal static class OutageWait
                 return await call().ConfigureAwait(false);
             }
             catch (KvorumUnavailableException e) when (client.Options.WaitsThroughOutages
-                && !patience.IsCancellationRequested && e.IsOutage)
+                && !deadline.IsCancellationRequested && e.IsOutage)
             {
                 await Task.Delay(RetryPause, client.Time, cancel).ConfigureAwait(false);
             }

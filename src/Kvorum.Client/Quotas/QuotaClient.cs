@@ -13,12 +13,12 @@ public sealed class QuotaClient
 {
     private const int RowsMax = 1_000;
 
-    private readonly Caller _caller;
+    private readonly RetryingInvoker _invoker;
     private readonly KvorumClientOptions _options;
 
-    internal QuotaClient(Caller caller, KvorumClientOptions options)
+    internal QuotaClient(RetryingInvoker invoker, KvorumClientOptions options)
     {
-        _caller = caller;
+        _invoker = invoker;
         _options = options;
     }
 
@@ -109,12 +109,12 @@ public sealed class QuotaClient
     /// their own load.
     /// </summary>
     public async Task<ClusterLoad> GetLoadAsync(CancellationToken cancel = default) => await GetLoadAsync(
-        (await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false)).Select(one => (one, _caller.Login.Basic)),
+        (await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false)).Select(one => (one, _invoker.Login.Basic)),
         cancel).ConfigureAwait(false);
 
     /// <summary>Sums the load of each user over the given nodes, which need not be among the endpoints.</summary>
     internal Task<ClusterLoad> GetLoadAtAsync(IEnumerable<Uri> nodes, CancellationToken cancel) => GetLoadAsync(
-        nodes.Select(url => (_caller.Pool.At(url), _options.SafeAmong([url]) is [] ? null : _caller.Login.Basic)),
+        nodes.Select(url => (_invoker.Pool.At(url), _options.SafeAmong([url]) is [] ? null : _invoker.Login.Basic)),
         cancel);
 
     /// <summary>
@@ -137,7 +137,7 @@ public sealed class QuotaClient
             .GroupBy(one => (one.Prefix, one.IsKey), (_, parts) => parts.Aggregate(Sum))
             .OrderByDescending(one => one.Bytes).ThenBy(one => one.Prefix).ToList();
         var last = all.MaxBy(one => one.Prefix);
-        return new(Sum(before.Total, page.Total), [.. all.Where((one, place) => place < limit || one == last)]);
+        return new(Sum(before.Total, page.Total), [.. all.Where((one, index) => index < limit || one == last)]);
 
         static PrefixUsage Sum(PrefixUsage first, PrefixUsage second) =>
             second with { Bytes = first.Bytes + second.Bytes, Keys = first.Keys + second.Keys };
@@ -149,7 +149,7 @@ public sealed class QuotaClient
         var request = RestRequest.Get("/v1/usage/users");
         var attempts = await Task.WhenAll(nodes.Select(async node => (node.Endpoint.Name, Attempt: await node.Endpoint
             .SendAsync(request, node.Password, _options.Timeout, cancel).ConfigureAwait(false)))).ConfigureAwait(false);
-        var responses = attempts.Select(one => one.Attempt.Answer).OfType<RestResponse>().ToList();
+        var responses = attempts.Select(one => one.Attempt.Response).OfType<RestResponse>().ToList();
         if (!responses.Exists(response => response.IsSuccess))
         {
             // No node succeeded. Retry with failover, which waits for a node or throws a descriptive error.
@@ -162,7 +162,7 @@ public sealed class QuotaClient
         var users = reports.SelectMany(report => report.Users).GroupBy(one => one.User, (_, all) => all.Aggregate(Sum))
             .OrderByDescending(one => one.RequestsPerSecond).ThenByDescending(one => one.Leases)
             .ThenBy(one => one.User, StringComparer.Ordinal);
-        var problems = attempts.Where(one => one.Attempt.Answer?.IsSuccess != true)
+        var problems = attempts.Where(one => one.Attempt.Response?.IsSuccess != true)
             .Select(one => $"{one.Name}: {one.Attempt.Problem}");
         return new ClusterLoad([.. users], [.. reports.Select(report => report.Name)], [.. problems]);
     }
@@ -213,10 +213,10 @@ public sealed class QuotaClient
     private async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
     {
         // Do not send to etcd: it may not serve plain HTTP on this port, which would look like an outage.
-        var endpoints = await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+        var endpoints = await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
         var response = Array.Exists(endpoints, endpoint => endpoint.IsEtcd)
             ? null
-            : await _caller.SendAsync(request, cancel).ConfigureAwait(false);
+            : await _invoker.SendAsync(request, cancel).ConfigureAwait(false);
         return response switch
         {
             null or { Status: 404 } => throw Unimplemented("The server has no quotas: it is etcd, or an older Kvorum."),

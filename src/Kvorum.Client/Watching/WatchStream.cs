@@ -75,7 +75,7 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Requests a progress notification, unless another request is being sent.</summary>
-    public async Task AskProgressAsync()
+    public async Task RequestProgressAsync()
     {
         if (Interlocked.Exchange(ref _isAsking, 1) != 0)
         {
@@ -109,9 +109,9 @@ internal sealed class WatchStream : IDisposable
     private static async ValueTask<V3.WatchResponse> ReadAsync(
         MessageReader<V3.WatchResponse> reader, CancellationToken cancel)
     {
-        if (await reader.ReadAsync(cancel).ConfigureAwait(false) is { } answer)
+        if (await reader.ReadAsync(cancel).ConfigureAwait(false) is { } response)
         {
-            return answer;
+            return response;
         }
 
         var (code, detail) = reader.Status();

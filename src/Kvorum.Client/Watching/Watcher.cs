@@ -18,29 +18,29 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// <summary>The delay after all endpoints have failed, before they are tried again.</summary>
     private static readonly TimeSpan RoundPause = Failover.RoundPause;
 
-    private readonly Caller _caller;
+    private readonly RetryingInvoker _invoker;
     private readonly KeyRange _range;
     private readonly WatchOptions _options;
-    private readonly TimeSpan _standsWithin;
+    private readonly TimeSpan _establishTimeout;
     private readonly List<V3.Event> _parts = [];
     private long _revision;
     private CancellationToken _replaced;
-    private HistoryMark _opened;
+    private ObservedRevision _opened;
     private string? _token;
     private int _rejectedTokens;
     private volatile bool _isConnected;
     private volatile bool _hasCaughtUp;
     private volatile WatchStream? _stream;
 
-    /// <param name="standsWithin">
+    /// <param name="establishTimeout">
     /// How long a node may take to establish the watch before the next node is tried.
     /// </param>
-    internal Watcher(Caller caller, KeyRange range, WatchOptions options, TimeSpan standsWithin)
+    internal Watcher(RetryingInvoker caller, KeyRange range, WatchOptions options, TimeSpan establishTimeout)
     {
-        _caller = caller;
+        _invoker = caller;
         _range = range;
         _options = options;
-        _standsWithin = standsWithin;
+        _establishTimeout = establishTimeout;
         _revision = (options.FromRevision ?? 0) - 1;
         _replaced = options.Replaced ?? caller.History.Now.Replaced;
     }
@@ -66,21 +66,21 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     public async IAsyncEnumerator<KeyChanges> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _caller.Closing);
-        var place = _caller.Pool.Preferred;
-        for (var failures = 0; ; failures++, place++)
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _invoker.Closing);
+        var index = _invoker.Pool.Preferred;
+        for (var failures = 0; ; failures++, index++)
         {
-            ObjectDisposedException.ThrowIf(_caller.Closing.IsCancellationRequested, typeof(KvorumClient));
+            ObjectDisposedException.ThrowIf(_invoker.Closing.IsCancellationRequested, typeof(KvorumClient));
             var endpoints = await NextRoundAsync(failures, end.Token, cancellationToken).ConfigureAwait(false);
-            var endpoint = endpoints[place % endpoints.Length];
-            using var stream = new WatchStream(endpoint, _caller.Time, _options, end.Token);
+            var endpoint = endpoints[index % endpoints.Length];
+            using var stream = new WatchStream(endpoint, _invoker.Time, _options, end.Token);
             _parts.Clear(); // Discard fragments, because the new stream resends their entire revision.
-            while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } told)
+            while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } batch)
             {
-                failures = told.Changes.Count > 0 ? 0 : failures; // Only events prove that the node works.
-                if (told.Changes.Count > 0 || _options.TellsProgress)
+                failures = batch.Changes.Count > 0 ? 0 : failures; // Only events prove that the node works.
+                if (batch.Changes.Count > 0 || _options.TellsProgress)
                 {
-                    yield return told;
+                    yield return batch;
                 }
             }
         }
@@ -90,7 +90,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// Requests a progress notification, which arrives as an empty batch once the node has delivered all its events. It
     /// has no effect while the watch is disconnected.
     /// </summary>
-    internal Task AskProgressAsync() => _stream?.AskProgressAsync() ?? Task.CompletedTask;
+    internal Task RequestProgressAsync() => _stream?.RequestProgressAsync() ?? Task.CompletedTask;
 
     /// <summary>The endpoints, after a pause if all of them have just failed.</summary>
     private async Task<Endpoint[]> NextRoundAsync(int failures, CancellationToken cancel, CancellationToken caller)
@@ -100,7 +100,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             var endpoints = await EndpointsAsync(cancel).ConfigureAwait(false);
             if (failures > 0 && failures % endpoints.Length == 0)
             {
-                await Task.Delay(RoundPause, _caller.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(RoundPause, _invoker.Time, cancel).ConfigureAwait(false);
             }
 
             return endpoints;
@@ -117,12 +117,12 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         {
             try
             {
-                return await _caller.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
+                return await _invoker.Pool.EndpointsAsync(cancel).ConfigureAwait(false);
             }
             catch (KvorumUnavailableException e)
             {
                 LogBreak(level, e.Message);
-                await Task.Delay(_standsWithin, _caller.Time, cancel).ConfigureAwait(false);
+                await Task.Delay(_establishTimeout, _invoker.Time, cancel).ConfigureAwait(false);
             }
         }
     }
@@ -135,39 +135,39 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         {
             if (!stream.IsOpen)
             {
-                _token = await _caller.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
-                _opened = _caller.History.Now;
-                await stream.OpenAsync(Request(), _token, _standsWithin).ConfigureAwait(false);
+                _token = await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
+                _opened = _invoker.History.Now;
+                await stream.OpenAsync(Request(), _token, _establishTimeout).ConfigureAwait(false);
                 _stream = stream;
             }
 
             while (true)
             {
-                var answer = await stream.ReadAsync().ConfigureAwait(false);
-                var cluster = answer.Header?.ClusterId ?? 0;
-                var revision = answer.Header?.Revision ?? 0;
-                if (!answer.Created)
+                var response = await stream.ReadAsync().ConfigureAwait(false);
+                var cluster = response.Header?.ClusterId ?? 0;
+                var revision = response.Header?.Revision ?? 0;
+                if (!response.Created)
                 {
-                    _caller.History.Observe(_opened, cluster, revision, hints: default, isLinearizable: false);
+                    _invoker.History.Observe(_opened, cluster, revision, hints: default, isLinearizable: false);
                 }
-                else if (!answer.Canceled)
+                else if (!response.Canceled)
                 {
                     await CheckHistoryAsync(stream, cluster, revision, cancel).ConfigureAwait(false);
                 }
 
-                if (Take(answer, endpoint) is { } told)
+                if (Take(response, endpoint) is { } batch)
                 {
                     _isConnected = true;
                     _rejectedTokens = 0;
-                    endpoint.Outage.Served(_caller.Logger, endpoint.Name, hasQuorum: false);
-                    return told;
+                    endpoint.Outage.Served(_invoker.Logger, endpoint.Name, hasQuorum: false);
+                    return batch;
                 }
             }
         }
         catch (Exception e) when (e is IOException or HttpRequestException or GrpcException or TimeoutException)
         {
             _isConnected = false;
-            if (_caller.Login.TryDiscard(_token, e.Message) && _rejectedTokens < Login.RenewalsMax)
+            if (_invoker.Login.TryDiscard(_token, e.Message) && _rejectedTokens < Login.RenewalsMax)
             {
                 _rejectedTokens++;
                 return null;
@@ -175,10 +175,10 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
 
             if (e is GrpcException { Code: var code } && IsFinal(code))
             {
-                throw Caller.Refusal(code, e.Message);
+                throw RetryingInvoker.Refusal(code, e.Message);
             }
 
-            _caller.Pool.Failed(endpoint);
+            _invoker.Pool.Failed(endpoint);
             LogBreak(endpoint.Outage.Failed(needsQuorum: false), $"{endpoint.Name}: {e.Message}");
             return null;
         }
@@ -198,24 +198,24 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     {
         var range = _range.From.ToString();
         var next = Revision + 1;
-        _caller.Logger.WatchBroke(level, range, problem, next);
+        _invoker.Logger.WatchBroke(level, range, problem, next);
     }
 
     /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>
     /// <param name="revision">The node's revision when it confirmed the watch.</param>
     private async Task CheckHistoryAsync(WatchStream stream, ulong cluster, long revision, CancellationToken cancel)
     {
-        if (_caller.History.IsNew(cluster))
+        if (_invoker.History.IsNew(cluster))
         {
             // Read linearizably, because a lagging node may not know yet that this cluster was migrated from the former
             // one.
             await ReadLinearizablyAsync(cancel).ConfigureAwait(false);
         }
 
-        _caller.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
+        _invoker.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
         if (Revision < 0)
         {
-            _replaced = _caller.History.Now.Replaced; // The watch has no start revision yet.
+            _replaced = _invoker.History.Now.Replaced; // The watch has no start revision yet.
         }
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
         {
@@ -241,7 +241,7 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         var read = new V3.RangeRequest { Key = key.IsEmpty ? ByteString.CopyFrom(0) : key, CountOnly = true };
         try
         {
-            await _caller.ReadAsync(EtcdMethods.Range, read, _standsWithin, cancel).ConfigureAwait(false);
+            await _invoker.ReadAsync(EtcdMethods.Range, read, _establishTimeout, cancel).ConfigureAwait(false);
         }
         catch (KvorumClientException e)
         {
@@ -255,9 +255,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     /// </summary>
     private async Task<long?> FindCompactionAsync(WatchStream stream, CancellationToken cancel)
     {
-        await stream.AskProgressAsync().ConfigureAwait(false);
+        await stream.RequestProgressAsync().ConfigureAwait(false);
         var next = stream.ReadAsync().AsTask().MayBeAbandoned();
-        await ((Task)next.WaitAsync(_standsWithin, _caller.Time, cancel))
+        await ((Task)next.WaitAsync(_establishTimeout, _invoker.Time, cancel))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return next is { IsCompletedSuccessfully: true, Result.CompactRevision: > 0 and var oldest } ? oldest : null;
     }
@@ -265,68 +265,68 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
     private static bool IsFinal(GrpcStatusCode code) => code is GrpcStatusCode.InvalidArgument
         or GrpcStatusCode.PermissionDenied or GrpcStatusCode.Unauthenticated or GrpcStatusCode.Unimplemented;
 
-    private KeyChanges? Take(V3.WatchResponse answer, Endpoint endpoint)
+    private KeyChanges? Take(V3.WatchResponse response, Endpoint endpoint)
     {
-        if (answer.CompactRevision > 0)
+        if (response.CompactRevision > 0)
         {
             _isConnected = false;
-            throw new KvorumCompactedException(answer.CompactRevision);
+            throw new KvorumCompactedException(response.CompactRevision);
         }
 
-        if (answer.Canceled)
+        if (response.Canceled)
         {
             _isConnected = false;
-            var reason = answer.CancelReason;
+            var reason = response.CancelReason;
             throw AuthErrors.NeedsLogin(reason)
                 ? new GrpcException(GrpcStatusCode.Unauthenticated, reason)
                 : AuthErrors.RefusalOf(reason, "watch")
                     ?? new KvorumRefusedException("Canceled", $"The cluster cancelled the watch: {reason}.")
                     {
-                        Causes = Caller.CausesOf(reason),
+                        Causes = RetryingInvoker.CausesOf(reason),
                     };
         }
 
-        if (answer.Fragment)
+        if (response.Fragment)
         {
             // A large revision arrives in fragments, but is delivered as one batch. Deliver earlier, complete revisions
             // now.
-            _parts.AddRange(answer.Events);
-            var whole = _parts.FindIndex(part => part.Kv.ModRevision == _parts[^1].Kv.ModRevision);
-            if (whole <= 0)
+            _parts.AddRange(response.Events);
+            var completeCount = _parts.FindIndex(part => part.Kv.ModRevision == _parts[^1].Kv.ModRevision);
+            if (completeCount <= 0)
             {
                 return null;
             }
 
-            answer.Events.Clear();
-            answer.Events.AddRange(_parts[..whole]);
-            _parts.RemoveRange(0, whole);
+            response.Events.Clear();
+            response.Events.AddRange(_parts[..completeCount]);
+            _parts.RemoveRange(0, completeCount);
         }
         else if (_parts.Count > 0)
         {
-            _parts.AddRange(answer.Events);
-            answer.Events.Clear();
-            answer.Events.AddRange(_parts);
+            _parts.AddRange(response.Events);
+            response.Events.Clear();
+            response.Events.AddRange(_parts);
             _parts.Clear();
         }
 
         // Since 3.5.22, etcd reports no progress until it has reached the watch's first revision.
-        _hasCaughtUp = answer.Created
-            ? endpoint.IsEtcd && answer.Header.Revision <= Revision
-            : _hasCaughtUp || answer.Events.Count == 0;
-        if (answer.Created)
+        _hasCaughtUp = response.Created
+            ? endpoint.IsEtcd && response.Header.Revision <= Revision
+            : _hasCaughtUp || response.Events.Count == 0;
+        if (response.Created)
         {
             if (Revision >= 0)
             {
                 return new KeyChanges(Revision, []); // Any missed events follow.
             }
 
-            Volatile.Write(ref _revision, answer.Header.Revision);
-            return new KeyChanges(answer.Header.Revision, []);
+            Volatile.Write(ref _revision, response.Header.Revision);
+            return new KeyChanges(response.Header.Revision, []);
         }
 
-        var last = answer.Events.Count > 0 ? answer.Events[^1].Kv.ModRevision : answer.Header.Revision;
+        var last = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : response.Header.Revision;
         Volatile.Write(ref _revision, Math.Max(Revision, last));
-        return new KeyChanges(last, [.. answer.Events.Select(KeyChange.FromPb)]);
+        return new KeyChanges(last, [.. response.Events.Select(KeyChange.FromPb)]);
     }
 
     private V3.WatchRequest Request()

@@ -27,7 +27,7 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
 
     /// <param name="node">The target node. Temporary files go on the same disk as its data directory.</param>
     public static ArchiveExport Create(
-        ArchiveSource archive, Moment moment, ServerOptions node, CancellationToken cancel)
+        ArchiveSource archive, PointInTime moment, ServerOptions node, CancellationToken cancel)
     {
         var period = archive.Locate(moment, ArchiveSource.Find, cancel);
         var hasOthers = archive.TimelineName is null && Server.Archive.Timeline.All(archive.Store, cancel).Count > 1;
@@ -72,7 +72,7 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     public void Dispose() => scratch.Dispose();
 
     /// <exception cref="Server.Archive.ArchiveException">The moment is in the middle of a migration.</exception>
-    public static Node.NodeCapture CaptureWhole(ArchiveReplay replay)
+    public static Node.NodeCapture CaptureComplete(ArchiveReplay replay)
     {
         var capture = replay.State.Capture();
         if (capture.State.Migration is { RefusesWrites: true })
@@ -88,7 +88,8 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
 
     private void Write(ArchiveReplay replay, CancellationToken cancel)
     {
-        using var snapshot = SnapshotFile.Create(CaptureWhole(replay), [], new ScratchFile(scratch.Folder, 0), cancel);
+        using var snapshot = SnapshotFile.Create(
+            CaptureComplete(replay), [], new ScratchFile(scratch.Folder, 0), cancel);
         scratch.CloseEngine();
         if (snapshot.OmitsHistory)
         {

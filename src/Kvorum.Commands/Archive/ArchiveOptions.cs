@@ -46,11 +46,11 @@ internal sealed class ArchiveOptions
     }
 
     public ReplayEngine OpenEngine(ParseResult parsed) => ReplayEngine.Temporary(
-        TypedText.Clean(parsed.GetValue(_engine) ?? StorageEngine.Memory).ToLowerInvariant() switch
+        UserInputText.Clean(parsed.GetValue(_engine) ?? StorageEngine.Memory).ToLowerInvariant() switch
         {
             StorageEngine.Memory => false,
             EngineChoice.RocksDbName => true,
             var other => throw new UsageException(
-                $"--engine: expected memory or rocksdb, found {TypedText.Quote(other)}."),
+                $"--engine: expected memory or rocksdb, found {UserInputText.Quote(other)}."),
         });
 }

@@ -57,7 +57,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <exception cref="ArchiveException">
     /// The restore is impossible; the message names the nearest restorable points.
     /// </exception>
-    public void Restore(Period period, Moment moment)
+    public void Restore(Period period, PointInTime moment)
     {
         ArchiveFile[] usable =
         [
@@ -121,7 +121,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 Require(
                     replayed is null || replayed == (State.Index, State.StateHash), full,
                     "differs from the state that the log before it gives");
-                Advance(period.Timeline, new Moment(), next?.Last ?? period.End.Last);
+                Advance(period.Timeline, new PointInTime(), next?.Last ?? period.End.Last);
                 replayed = (State.Index, State.StateHash);
             }
             catch (ArchiveException e) when (!e.IsAboutKey)
@@ -171,8 +171,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         if (earlier is not null)
         {
             throw new ArchiveException(
-                $"the leader's clock went back from {Moment.Text(stop)} to {Moment.Text(earlier.Time)} between "
-                + $"revisions {State.Revision} and {earlier.Revision}, so their times are unknown. Choose a revision.");
+                $"the leader's clock went back from {PointInTime.Text(stop)} to {PointInTime.Text(earlier.Time)} "
+                + $"between revisions {State.Revision} and {earlier.Revision}, so their times are unknown. Choose a "
+                + "revision.");
         }
     }
 
@@ -215,7 +216,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     }
 
     /// <param name="last">The log index at which to stop if the target is not reached earlier.</param>
-    private void Advance(Timeline timeline, Moment moment, ulong last)
+    private void Advance(Timeline timeline, PointInTime moment, ulong last)
     {
         var first = State.Index;
         foreach (var (file, open) in ReadAhead.Of(archive.Store, timeline.LogFrom(first, cancel), cancel))
@@ -251,7 +252,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     }
 
     /// <returns>False if the moment was reached before the end of the file.</returns>
-    private bool Apply(ArchiveFile file, Func<Stream> open, Moment moment, ulong last)
+    private bool Apply(ArchiveFile file, Func<Stream> open, PointInTime moment, ulong last)
     {
         var index = State.Index;
         var revision = State.Revision;
@@ -267,7 +268,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         }
     }
 
-    private bool Apply(ArchiveFile file, ArchiveReader reader, Moment moment, ulong last)
+    private bool Apply(ArchiveFile file, ArchiveReader reader, PointInTime moment, ulong last)
     {
         for (var index = file.After; index < file.Last;)
         {
@@ -280,7 +281,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                     ? false
                     : throw new ArchiveException(
                         $"the times of revisions {State.Revision + 1} to {mark.Revision} are not known to the second, "
-                        + $"only that they were written by {Moment.Text(mark.UntilMilliseconds)}. Choose a revision.");
+                        + $"only that they were written by {PointInTime.Text(mark.UntilMilliseconds)}. Choose a "
+                        + "revision.");
             }
 
             if (!ApplyRun(file, reader, mark, mark.Index - index, moment.Revision, last))

@@ -30,7 +30,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
                 : new DirectoryStore(location);
             return new ArchiveSource(location, store, key)
             {
-                TimelineName = timeline is null ? null : TypedText.Clean(timeline).TrimEnd('/'),
+                TimelineName = timeline is null ? null : UserInputText.Clean(timeline).TrimEnd('/'),
             };
         }
         catch (ArgumentException e)
@@ -86,7 +86,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         {
             throw new ArchiveException(
                 $"--timeline: expected one of {string.Join(", ", all.Select(one => one.Name))}, found "
-                + $"{TypedText.Quote(TimelineName)}.");
+                + $"{UserInputText.Quote(TimelineName)}.");
         }
 
         var surveys = named.Select(one => isOutline ? one.Outline(cancel) : one.Survey(cancel));
@@ -104,7 +104,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     /// that is broken or ambiguous, it lists everything, so that an error can name the cause and the nearest points.
     /// </summary>
     /// <param name="choose">Usually <see cref="Find"/>.</param>
-    public Period Locate(Moment moment, Func<IReadOnlyList<Survey>, Moment, Period> choose, CancellationToken cancel)
+    public Period Locate(
+        PointInTime moment, Func<IReadOnlyList<Survey>, PointInTime, Period> choose, CancellationToken cancel)
     {
         try
         {
@@ -123,7 +124,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <exception cref="ArchiveException">No period holds the moment, or several timelines could be meant.</exception>
-    public static Period Find(IReadOnlyList<Survey> surveys, Moment moment)
+    public static Period Find(IReadOnlyList<Survey> surveys, PointInTime moment)
     {
         Period[] periods = [.. surveys.SelectMany(survey => survey.Periods)];
         if (moment is { Revision: null, Time: null })
@@ -136,7 +137,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
                     $"The latest changes cannot be restored. {ProblemsOf(newest).Last()} {Nearest(periods, moment)}");
         }
 
-        Survey[] holding = [.. surveys.Where(survey => survey.Periods.Any(period => Place(period, moment) == 0))];
+        Survey[] holding =
+            [.. surveys.Where(survey => survey.Periods.Any(period => ComparePeriod(period, moment) == 0))];
         if (holding is not [var chosen])
         {
             throw holding.Length > 0 ? TimelineChoice.Ask($"Several timelines hold {moment}", holding) : new(
@@ -145,11 +147,11 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
 
         if (moment.Revision is not null)
         {
-            return chosen.Periods.Last(period => Place(period, moment) == 0);
+            return chosen.Periods.Last(period => ComparePeriod(period, moment) == 0);
         }
 
         TimelineChoice.RequireSuccessor(chosen, surveys, moment);
-        return chosen.Periods.First(period => Place(period, moment) == 0);
+        return chosen.Periods.First(period => ComparePeriod(period, moment) == 0);
     }
 
     /// <summary>The highest revision in any timeline, regardless of <see cref="TimelineName"/>.</summary>
@@ -172,7 +174,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
 
     public static string Describe(Break gap)
     {
-        var after = Moment.Text(gap.Before.Revision, gap.Before.Time);
+        var after = PointInTime.Text(gap.Before.Revision, gap.Before.Time);
         return gap.NextLog is null ? $"There is a gap after {after}: the archived log ends before the next full backup."
             : gap.IsGap ? $"There is a gap after {after}: the log was compacted before it could be archived."
             : $"A file is missing after {after}: the one that follows {gap.Before.Name}.";
@@ -181,7 +183,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     public void Dispose() => store.Dispose();
 
     /// <summary>Whether the log is unbroken from the full backup before a moment until after that moment.</summary>
-    private static bool Reaches(Period period, Moment moment, CancellationToken cancel)
+    private static bool Reaches(Period period, PointInTime moment, CancellationToken cancel)
     {
         var start = period.Fulls.Last(full => !IsAfter(full));
         var end = period.Fulls.FirstOrDefault(full => full.Last > start.Last) ?? period.End;
@@ -205,14 +207,14 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <returns>Negative for a period before the moment, positive for one after it, 0 if it holds it.</returns>
-    private static int Place(Period period, Moment moment) => moment switch
+    private static int ComparePeriod(Period period, PointInTime moment) => moment switch
     {
         { Revision: { } revision } => period.End.Revision < revision ? -1 : period.Start.Revision > revision ? 1 : 0,
         { Time: { } time } => period.EndTime < time ? -1 : period.Start.Time > time ? 1 : 0,
         _ => -1,
     };
 
-    private static string WhyNot(IReadOnlyList<Survey> surveys, Period[] periods, Moment moment)
+    private static string WhyNot(IReadOnlyList<Survey> surveys, Period[] periods, PointInTime moment)
     {
         var before = Before(periods, moment);
         var gap = surveys.SelectMany(survey => survey.Breaks).FirstOrDefault(one => one.Before == before?.End);
@@ -226,18 +228,21 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
             : why;
     }
 
-    private static Period? Before(Period[] periods, Moment moment) => periods.Where(one => Place(one, moment) < 0)
-        .MaxBy(period => moment.Revision is null ? period.EndTime : period.End.Revision);
+    private static Period? Before(Period[] periods, PointInTime moment) =>
+        periods.Where(one => ComparePeriod(one, moment) < 0)
+            .MaxBy(period => moment.Revision is null ? period.EndTime : period.End.Revision);
 
-    private static Period? After(Period[] periods, Moment moment) => periods.Where(one => Place(one, moment) > 0)
-        .MinBy(period => moment.Revision is null ? period.Start.Time : period.Start.Revision);
+    private static Period? After(Period[] periods, PointInTime moment) =>
+        periods.Where(one => ComparePeriod(one, moment) > 0)
+            .MinBy(period => moment.Revision is null ? period.Start.Time : period.Start.Revision);
 
-    private static string Nearest(Period[] periods, Moment moment) => NearestText(
+    private static string Nearest(Period[] periods, PointInTime moment) => NearestText(
         Before(periods, moment) is { } before ? (before.End.Revision, before.EndTime) : null,
         After(periods, moment) is { } after ? (after.Start.Revision, after.Start.Time) : null);
 
     public static string NearestText(params (long Revision, long Time)?[] moments) =>
-        moments.OfType<(long Revision, long Time)>().Select(one => Moment.Text(one.Revision, one.Time)).ToList() switch
+        moments.OfType<(long Revision, long Time)>().Select(one => PointInTime.Text(one.Revision, one.Time))
+            .ToList() switch
         {
             [] => "Nothing near it can be restored.",
             [var one] => $"The nearest moment that can be restored is {one}.",

@@ -101,7 +101,7 @@ internal static class BackupCommand
             },
             stop);
         OutputFormat.PrintDone(
-            parsed.Format(), $"Full backup of {Moment.Text(full.Revision, full.Time)}, {SizeText.Of(full.Bytes)}.",
+            parsed.Format(), $"Full backup of {PointInTime.Text(full.Revision, full.Time)}, {SizeText.Of(full.Bytes)}.",
             new() { ["file"] = full.Name, ["revision"] = full.Revision, ["bytes"] = full.Bytes });
         return ExitCode.Done;
     }
@@ -146,7 +146,9 @@ internal static class BackupCommand
         foreach (var backup in backups)
         {
             string[] cells =
-                [backup.File.Name, Moment.Text(backup.Time), $"{backup.Revision}", SizeText.Of(backup.File.Length)];
+            [
+                backup.File.Name, PointInTime.Text(backup.Time), $"{backup.Revision}", SizeText.Of(backup.File.Length),
+            ];
             table.AddRow(cells.Select(cell => new Text(cell)));
         }
 
@@ -160,7 +162,7 @@ internal static class BackupCommand
         {
             string[] cells =
             [
-                period.Timeline.Name, Moment.Text(period.Start.Time), Moment.Text(period.EndTime),
+                period.Timeline.Name, PointInTime.Text(period.Start.Time), PointInTime.Text(period.EndTime),
                 $"{period.Start.Revision}-{period.End.Revision}", $"{period.Fulls.Count}", SizeText.Of(period.Bytes),
             ];
             table.AddRow(cells.Select(cell => new Text(cell)));
@@ -172,8 +174,8 @@ internal static class BackupCommand
     private static JsonObject Json(Period period) => new()
     {
         ["timeline"] = period.Timeline.Name,
-        ["from"] = Moment.Text(period.Start.Time),
-        ["to"] = Moment.Text(period.EndTime),
+        ["from"] = PointInTime.Text(period.Start.Time),
+        ["to"] = PointInTime.Text(period.EndTime),
         ["from_revision"] = period.Start.Revision,
         ["to_revision"] = period.End.Revision,
         ["full_backups"] = period.Fulls.Count,

@@ -19,7 +19,7 @@ internal sealed class ReplayEngine : IDisposable
         new FileDisk().CreateDirectory(path);
         try
         {
-            EngineChoice.DemandInstalled(isOnDisk ? EngineKind.RocksDb : null);
+            EngineChoice.EnsureInstalled(isOnDisk ? EngineKind.RocksDb : null);
             _engine = isOnDisk
                 ? RocksEngine.Open(EngineChoice.PathIn(path), new RocksOptions(), new EngineIdentity(1, 1))
                 : MemoryEngine.Create();

@@ -49,7 +49,7 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
     public JsonObject ToJson() => new()
     {
         ["file"] = File.Name,
-        ["time"] = Moment.Text(Time),
+        ["time"] = PointInTime.Text(Time),
         ["revision"] = Revision,
         ["bytes"] = File.Length,
     };

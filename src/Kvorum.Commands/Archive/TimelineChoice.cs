@@ -21,7 +21,7 @@ internal static class TimelineChoice
     /// Throws unless the chosen timeline continues the earlier ones, because a time alone does not identify a cluster.
     /// </summary>
     /// <exception cref="ArchiveException">Another timeline could be meant.</exception>
-    public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, Moment moment)
+    public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, PointInTime moment)
     {
         Survey[] begun = [.. surveys.Where(one => one == chosen || !(one.Timeline.Created > moment.Time))];
         if (begun.Any(earlier => chosen.IsRestartAfter(earlier)))
@@ -47,6 +47,6 @@ internal static class TimelineChoice
 
     private static string Describe(Survey survey) => survey.Periods is [var first, ..] and [.., var last]
         ? $"{survey.Timeline.Name}  revisions {first.Start.Revision}-{last.End.Revision}, from "
-            + $"{Moment.Text(first.Start.Time)} to {Moment.Text(last.EndTime)}"
+            + $"{PointInTime.Text(first.Start.Time)} to {PointInTime.Text(last.EndTime)}"
         : $"{survey.Timeline.Name}  nothing that can be restored";
 }

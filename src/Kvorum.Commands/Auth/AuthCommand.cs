@@ -64,7 +64,7 @@ internal static class AuthCommand
             {
                 throw new UsageException(
                     "--data-dir: expected the directory of one node, such as kvorum-data/n1, found no accessible "
-                    + $"{DataPathCheck.MemberFileName} in {TypedText.Quote(path)}.");
+                    + $"{DataPathCheck.MemberFileName} in {UserInputText.Quote(path)}.");
             }
 
             using var cluster = client.Open(parsed);

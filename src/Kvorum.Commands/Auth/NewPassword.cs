@@ -36,7 +36,7 @@ internal static class NewPassword
     private static string Prompt(string user)
     {
         const string Alternatives = $"{Flag} or {Variable}";
-        var password = PasswordInput.Prompt($"New password of {TypedText.Quote(user)}", Alternatives);
+        var password = PasswordInput.Prompt($"New password of {UserInputText.Quote(user)}", Alternatives);
         return password == PasswordInput.Prompt("Repeat it", Alternatives)
             ? password
             : throw new UsageException("The passwords differ; nothing was changed.");

@@ -38,5 +38,5 @@ internal sealed record RoleView(string Name, IReadOnlyList<RolePermission> Permi
         _ => $"{Word(range.From)} {Word(range.End)}",
     };
 
-    private static string Word(Bytes key) => TypedText.ShellWord(ByteText.Shown(key));
+    private static string Word(Bytes key) => UserInputText.ShellWord(ByteText.Shown(key));
 }

@@ -32,6 +32,6 @@ internal static class RootRecovery
         throw unavailable ?? (Exception)new CommandFailedException(
             ExitCode.Failed,
             "No endpoint accepted the recovery token. Pass the client URL of the node that runs in "
-            + $"{TypedText.Quote(dataDir)} as --endpoints.");
+            + $"{UserInputText.Quote(dataDir)} as --endpoints.");
     }
 }

@@ -42,7 +42,7 @@ internal sealed class RestoreRun
 
     private readonly Option<string?> _at = new("--at")
     {
-        Description = $"The moment to restore from an archive: {Moment.Forms}. [default: latest]",
+        Description = $"The moment to restore from an archive: {PointInTime.Forms}. [default: latest]",
         HelpName = "TIME|REVISION",
     };
 
@@ -177,14 +177,15 @@ internal sealed class RestoreRun
                 $"{_name}: --at and --timeline need an archive, but a snapshot file holds only one moment.");
         }
 
-        var moment = at is null ? new Moment() : Moment.Parse("--at", at, TimeProvider.System);
+        var moment = at is null ? new PointInTime() : PointInTime.Parse("--at", at, TimeProvider.System);
         using var archive = ArchiveSource.Open(source, settings.Server.ArchiveKeyPath, parsed.GetValue(_timeline));
         var export = ArchiveSource.Attempt(
             () => ArchiveExport.Create(archive, moment, settings.ToServerOptions(), stop));
-        var again = moment.Revision is null ? Moment.Text(export.Time) : $"{export.Revision}";
+        var again = moment.Revision is null ? PointInTime.Text(export.Time) : $"{export.Revision}";
         var timeline = archive.TimelineName is null ? "" : $" --timeline {export.Timeline}";
         Console.Error.WriteLine(
-            $"Restoring {Moment.Text(export.Revision, export.Time)} (time zone {TimeZoneInfo.Local.Id}) from timeline "
+            $"Restoring {PointInTime.Text(export.Revision, export.Time)} (time zone {TimeZoneInfo.Local.Id}) from "
+            + "timeline "
             + $"{export.Timeline}{(export.HasOthers ? ", one of several" : "")}. Restore every other node with "
             + $"--at {again}{timeline}.");
         return export;
@@ -245,7 +246,7 @@ internal sealed class RestoreRun
             {
                 ["timeline"] = export.Timeline,
                 ["revision"] = export.Revision,
-                ["time"] = Moment.Text(export.Time),
+                ["time"] = PointInTime.Text(export.Time),
             })));
         }
 

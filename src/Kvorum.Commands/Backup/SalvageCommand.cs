@@ -58,14 +58,14 @@ internal static class SalvageCommand
                 : null;
             if (mistake is not null)
             {
-                throw new UsageException($"FILE: expected {mistake}, found {TypedText.Quote(file)}.");
+                throw new UsageException($"FILE: expected {mistake}, found {UserInputText.Quote(file)}.");
             }
 
             var enginePath = EngineChoice.PathIn(dataPath);
             using var scratch = new ReplayEngine(
                 Path.Combine(folder, $".kvorum-salvage-{ArchiveFormat.HashOf(path):x16}"), isOnDisk: false);
             var engines = new SalvageEngines(enginePath, scratch.Folder, stop);
-            EngineChoice.DemandInstalled(engines.IsOnDisk ? EngineKind.RocksDb : null);
+            EngineChoice.EnsureInstalled(engines.IsOnDisk ? EngineKind.RocksDb : null);
             using var progress = new ProgressLine(() => "salvaging");
             return salvage.Save(
                 path, scratch.Folder, enginePath, engines.IsOnDisk ? engines.OpenCopy : null, engines.OpenEmpty, stop);

@@ -95,7 +95,7 @@ internal static class SnapshotCommand
         var link = new FileInfo(path).LinkTarget;
         try
         {
-            using var saved = new SavedFile(path, new FileDisk());
+            using var saved = new AtomicFile(path, new FileDisk());
             revision = await SaveAsync(cluster, saved.Content, stop).ConfigureAwait(false);
             bytes = saved.Content.Length;
             saved.Publish();
@@ -110,7 +110,7 @@ internal static class SnapshotCommand
         if (link is not null)
         {
             await Console.Error.WriteLineAsync(
-                $"The snapshot replaced a symbolic link; its target {TypedText.Quote(link)} is unchanged.")
+                $"The snapshot replaced a symbolic link; its target {UserInputText.Quote(link)} is unchanged.")
                 .ConfigureAwait(false);
         }
     }

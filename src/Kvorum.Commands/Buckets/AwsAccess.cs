@@ -64,8 +64,9 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         HttpRequestException { InnerException: AuthenticationException e } =>
             $"{ArchiveFindings.NoTls}, usually because the server's certificate is not trusted; AWS_CA_BUNDLE names a "
             + "private authority, as does a profile's ca_bundle if that file exists "
-            + $"({TypedText.Excerpt(e.Message.TrimEnd('.'), 200)})",
-        HttpRequestException or IOException => TypedText.Excerpt(failure.GetBaseException().Message.TrimEnd('.'), 300),
+            + $"({UserInputText.Excerpt(e.Message.TrimEnd('.'), 200)})",
+        HttpRequestException or IOException =>
+            UserInputText.Excerpt(failure.GetBaseException().Message.TrimEnd('.'), 300),
         _ => $"the request failed ({failure.GetType().Name})",
     };
 
@@ -110,7 +111,8 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         }
     }
 
-    private static string CodeOf(AmazonServiceException e) => TypedText.Excerpt(e.ErrorCode ?? $"{(int)e.StatusCode}");
+    private static string CodeOf(AmazonServiceException e) =>
+        UserInputText.Excerpt(e.ErrorCode ?? $"{(int)e.StatusCode}");
 
     private static string DescribeLookup(Exception failure)
     {
@@ -119,7 +121,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
             var text = cause switch
             {
                 ProfileNotFoundException =>
-                    $"the profile {TypedText.Quote(Variable("AWS_PROFILE") ?? "")} of AWS_PROFILE does not exist",
+                    $"the profile {UserInputText.Quote(Variable("AWS_PROFILE") ?? "")} of AWS_PROFILE does not exist",
                 ProcessAWSCredentialException => "the profile's credential_process failed",
                 FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException =>
                     "the token file cannot be read",

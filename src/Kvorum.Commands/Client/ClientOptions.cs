@@ -37,7 +37,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     private readonly TlsOptions _tls = new();
     private readonly LoginOptions? _login = logsIn ? new() : null;
 
-    private static string Variable => TypedText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
+    private static string Variable => UserInputText.Clean(Environment.GetEnvironmentVariable(EndpointsVariable) ?? "");
 
     public void AddTo(Command command)
     {
@@ -59,7 +59,7 @@ internal sealed class ClientOptions(bool logsIn = true)
         try
         {
             return OptionText.Read(
-                "--endpoints", text, list => SettingText.Endpoints(TypedText.Clean(list), _tls.IsGiven(parsed)),
+                "--endpoints", text, list => SettingText.Endpoints(UserInputText.Clean(list), _tls.IsGiven(parsed)),
                 source);
         }
         catch (UsageException e) when (e.InnerException is UrlPathException)
@@ -69,7 +69,7 @@ internal sealed class ClientOptions(bool logsIn = true)
     }
 
     public TimeSpan Timeout(ParseResult parsed) =>
-        OptionText.Duration("--timeout", TypedText.Clean(parsed.GetValue(_timeout) ?? "10s"), 1, 3_600_000);
+        OptionText.Duration("--timeout", UserInputText.Clean(parsed.GetValue(_timeout) ?? "10s"), 1, 3_600_000);
 
     public KvorumClient Open(ParseResult parsed) => Open(parsed, Endpoints(parsed), Timeout(parsed));
 

@@ -65,8 +65,8 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
 
         public async Task AskAsync(IEnumerable<(Uri[] Urls, MemberReport? Member)> wanted)
         {
-            var answers = await Task.WhenAll(wanted.Select(AskAsync)).ConfigureAwait(false);
-            foreach (var (report, members) in answers)
+            var responses = await Task.WhenAll(wanted.Select(AskAsync)).ConfigureAwait(false);
+            foreach (var (report, members) in responses)
             {
                 if (report.NodeId.Length > 0 && _nodes.Exists(node => node.NodeId == report.NodeId))
                 {
@@ -139,13 +139,13 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             one.Member is { } member
                 ? MemberUrls.AskAsync(
                     client.Options, member, one.Urls, (url, stop) => AskAsync(url, member, stop),
-                    answer => answer.Report.Problem is null, cancel)
+                    response => response.Report.Problem is null, cancel)
                 : AskAsync(one.Urls[0], member: null, cancel);
 
         private async Task<(NodeReport Report, MembersReport? Members)> AskAsync(
             Uri url, MemberReport? member, CancellationToken stop)
         {
-            var report = NodeQuestion.AskAsync(client, url, timeout, stop);
+            var report = NodeStatusQuery.AskAsync(client, url, timeout, stop);
             var members = AskMembersAsync(url, stop);
             return (Expected(await report.ConfigureAwait(false), member), await members.ConfigureAwait(false));
         }
@@ -188,14 +188,14 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
         {
             var call = RestRequest.Get("/v1/members?consistency=local");
             var attempt = await client.SendToAsync(endpoint, call, timeout, stop).ConfigureAwait(false);
-            if (attempt.Answer?.AccessError is { } refusal)
+            if (attempt.Response?.AccessError is { } refusal)
             {
                 _refusal = refusal;
             }
 
             try
             {
-                return attempt.Answer is { IsSuccess: true } answer ? MembersReport.Parse(answer.Body) : null;
+                return attempt.Response is { IsSuccess: true } response ? MembersReport.Parse(response.Body) : null;
             }
             catch (FormatException)
             {

@@ -13,7 +13,7 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
     /// The probe message. A peer port responds with its magic number, and the blank line makes an HTTP server respond
     /// too.
     /// </summary>
-    private static readonly byte[] Question =
+    private static readonly byte[] ProbeMessage =
         [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
 
     private enum Reply
@@ -71,7 +71,7 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
         var start = new byte[4];
         try
         {
-            await stream.WriteAsync(Question, cancel).ConfigureAwait(false);
+            await stream.WriteAsync(ProbeMessage, cancel).ConfigureAwait(false);
             await stream.ReadExactlyAsync(start, cancel).ConfigureAwait(false);
         }
         catch (Exception e) when (e is IOException or AuthenticationException)

@@ -24,20 +24,20 @@ internal static class KeyCalls
     /// </summary>
     public static string? PrefixHint(string command, string key) =>
         key is [.., '/' or ':' or '*'] && key.TrimEnd('*') is [_, ..] prefix
-            ? $"For all keys with this prefix: {command} {TypedText.ShellWord(prefix)} --prefix"
+            ? $"For all keys with this prefix: {command} {UserInputText.ShellWord(prefix)} --prefix"
             : null;
 
     /// <summary>Throws if the request failed.</summary>
-    public static void Demand(RestResponse answer)
+    public static void EnsureSuccess(RestResponse response)
     {
-        if (answer.Status == NotFoundStatus)
+        if (response.Status == NotFoundStatus)
         {
             throw NotFound();
         }
 
-        if (!answer.IsSuccess)
+        if (!response.IsSuccess)
         {
-            throw new CommandFailedException(ExitCode.Failed, answer.Error, answer.Causes);
+            throw new CommandFailedException(ExitCode.Failed, response.Error, response.Causes);
         }
     }
 }

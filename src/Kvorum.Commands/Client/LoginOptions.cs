@@ -40,7 +40,7 @@ internal sealed class LoginOptions
 
     internal static NetworkCredential? Resolve(string? user, string? file, Func<string, string?> environment)
     {
-        var inherited = PasswordInput.Split(TypedText.Clean(environment(UserVariable) ?? ""));
+        var inherited = PasswordInput.Split(UserInputText.Clean(environment(UserVariable) ?? ""));
         var (name, password) = PasswordInput.Split(user ?? inherited.Name);
         if (name.Length == 0)
         {
@@ -65,7 +65,7 @@ internal sealed class LoginOptions
         }
 
         return new NetworkCredential(name, password ?? PasswordInput.Prompt(
-            $"Password of {TypedText.Quote(name)}",
+            $"Password of {UserInputText.Quote(name)}",
             $"--password-file or {PasswordVariable}{(isInherited ? "" : $" with a matching {UserVariable}")}"));
     }
 }

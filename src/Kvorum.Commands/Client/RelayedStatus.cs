@@ -25,7 +25,7 @@ internal static class RelayedStatus
 
         var limit = timeout + DashboardLimits.SilenceMax; // The node waits that long for a member that hangs.
         var attempt = await client.SendToAsync(url, RestRequest.Get("/v1/nodes"), limit, cancel).ConfigureAwait(false);
-        var reports = attempt.Answer is { IsSuccess: true } answer ? Parse(answer.Body) : [];
+        var reports = attempt.Response is { IsSuccess: true } response ? Parse(response.Body) : [];
         return view with { Nodes = [.. view.Nodes.Take(view.GivenCount), .. discovered.Select(Relayed)] };
 
         NodeReport Relayed(NodeReport node) =>

@@ -46,7 +46,7 @@ internal sealed class TlsOptions
     {
         var variable = Environment.GetEnvironmentVariable(VariableOf(option.Name)) ?? "";
         return PathArgument.Read(
-            option.Name, parsed.GetValue(option) ?? (TypedText.Clean(variable).Length > 0 ? variable : null));
+            option.Name, parsed.GetValue(option) ?? (UserInputText.Clean(variable).Length > 0 ? variable : null));
     }
 
     private static string VariableOf(string flag) => $"KVORUM_{flag.TrimStart('-').ToUpperInvariant()}";

@@ -40,7 +40,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     public static readonly TimeSpan CommonIndexMax = TimeSpan.FromSeconds(2);
 
     /// <summary>The minimum timeout of a request, even after the overall time limit.</summary>
-    private static readonly TimeSpan QuestionMin = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RequestTimeoutMin = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
@@ -49,7 +49,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     /// <summary>
     /// The next request's timeout. It has a minimum, so that one slow node cannot make the others seem unresponsive.
     /// </summary>
-    private TimeSpan Left => TimeSpan.FromTicks(Math.Max((timeout - _clock.Elapsed).Ticks, QuestionMin.Ticks));
+    private TimeSpan Left => TimeSpan.FromTicks(Math.Max((timeout - _clock.Elapsed).Ticks, RequestTimeoutMin.Ticks));
 
     /// <exception cref="CommandFailedException">
     /// No node responds, or the nodes belong to different clusters.
@@ -115,7 +115,7 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
 
     private Task<NodeReport[]> AskAgainAsync(NodeReport[] nodes, CancellationToken cancel) => Task.WhenAll(
         nodes.Select(node => node.Endpoint).OfType<Uri>()
-            .Select(endpoint => NodeQuestion.AskAsync(client, endpoint, Left, cancel)));
+            .Select(endpoint => NodeStatusQuery.AskAsync(client, endpoint, Left, cancel)));
 
     /// <summary>
     /// Compares the key hashes at the lowest revision of any node. It retries if a concurrent compaction makes the
@@ -155,8 +155,9 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     {
         var endpoint = node.Endpoint ?? endpoints[0]; // A node that responded always has an endpoint.
         var attempt = await client.HashAtAsync(endpoint, revision, Left, cancel).ConfigureAwait(false);
-        return attempt.Answer is { } answer
-            ? new KeysHash(node.Name, answer.Hash.ToString(CultureInfo.InvariantCulture), answer.CompactRevision, null)
+        return attempt.Response is { } response
+            ? new KeysHash(
+                node.Name, response.Hash.ToString(CultureInfo.InvariantCulture), response.CompactRevision, null)
             : AuthErrors.RefusalOf(attempt.Problem) is { } refusal
                 ? throw refusal
                 : new KeysHash(node.Name, "", 0, attempt.Problem);

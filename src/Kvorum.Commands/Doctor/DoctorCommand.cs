@@ -10,7 +10,7 @@ namespace Kvorum.Commands.Doctor;
 internal static class DoctorCommand
 {
     /// <summary>The timeout of a status request, after which the node counts as unresponsive.</summary>
-    public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
 
     public static Command Create()
     {
@@ -21,7 +21,7 @@ internal static class DoctorCommand
         {
             var timeout = cluster.Options.Timeout;
             var examination = new Examination(
-                cluster, cluster.Options.Endpoints, timeout < AnswerMax ? timeout : AnswerMax);
+                cluster, cluster.Options.Endpoints, timeout < ResponseTimeout ? timeout : ResponseTimeout);
             var checkup = await examination.RunAsync(cancel).ConfigureAwait(false);
             var findings = Diagnosis.Of(checkup);
             var format = parsed.Format();
@@ -35,7 +35,7 @@ internal static class DoctorCommand
             }
 
             return findings.Count == 0 ? ExitCode.Done
-                : checkup.Answered.Any() ? ExitCode.Failed
+                : checkup.Responding.Any() ? ExitCode.Failed
                 : ExitCode.Unavailable;
         });
     }
@@ -63,7 +63,7 @@ internal static class DoctorCommand
             Console.WriteLine(line);
         }
 
-        var names = string.Join(", ", checkup.Answered.Select(node => node.Name));
+        var names = string.Join(", ", checkup.Responding.Select(node => node.Name));
         Console.WriteLine(findings.Count == 0
             ? Diagnosis.Summary(checkup)
             : $"{(findings.Count == 1 ? "1 finding" : $"{findings.Count} findings")}; "
@@ -80,12 +80,12 @@ internal static class DoctorCommand
             ["to_do"] = finding.ToDo,
             ["nodes"] = finding.Nodes.ToJson(),
         }).ToJson(),
-        ["answered"] = checkup.Answered.Select(node => node.Name).ToJson(),
+        ["answered"] = checkup.Responding.Select(node => node.Name).ToJson(),
         ["outlook"] = DiskFindings.Outlook(checkup).ToJson(),
         ["shortages"] = ShortagesOf(checkup).ToJson(),
     });
 
     /// <summary>Describes recent resource shortages. They are not findings, so they do not fail the command.</summary>
-    private static IEnumerable<string> ShortagesOf(Checkup checkup) => checkup.Answered.SelectMany(
+    private static IEnumerable<string> ShortagesOf(Checkup checkup) => checkup.Responding.SelectMany(
         node => (node.Now.SelfCheck?.Shortages ?? []).Select(shortage => $"Recently on {node.Name}: {shortage}"));
 }

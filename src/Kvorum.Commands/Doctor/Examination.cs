@@ -14,7 +14,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
     public async Task<Checkup> RunAsync(CancellationToken cancel)
     {
         var clock = Stopwatch.StartNew();
-        var (_, before) = await LookAsync(timeout, cancel).ConfigureAwait(false);
+        var (_, before) = await SampleAsync(timeout, cancel).ConfigureAwait(false);
 
         // If a hung node used up the timeout, skip the pause and shorten the second timeout.
         var hasWaited = clock.Elapsed >= timeout && timeout >= Pause;
@@ -24,11 +24,11 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         }
 
         var seconds = clock.Elapsed.TotalSeconds;
-        var (membership, now) = await LookAsync(hasWaited ? timeout * 0.6 : timeout, cancel).ConfigureAwait(false);
+        var (membership, now) = await SampleAsync(hasWaited ? timeout * 0.6 : timeout, cancel).ConfigureAwait(false);
         return Checkup.Of(before, now, membership, seconds);
     }
 
-    private async Task<(MembersReport? Membership, NodeLook[] Nodes)> LookAsync(
+    private async Task<(MembersReport? Membership, NodeProbeResult[] Nodes)> SampleAsync(
         TimeSpan limit, CancellationToken cancel)
     {
         var view = await ClusterView.AskAsync(client, endpoints, limit, cancel).ConfigureAwait(false);
@@ -37,10 +37,10 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         {
             var notReady = NotReadyAsync(node, cancel);
             var page = await GetAsync(node, "/metrics", cancel).ConfigureAwait(false);
-            var syncs = page?.Answer is { IsSuccess: true } answer
-                ? SyncTimes.Parse(answer.Text)
+            var syncs = page?.Response is { IsSuccess: true } response
+                ? SyncTimes.Parse(response.Text)
                 : null;
-            return new NodeLook(node, syncs, await notReady.ConfigureAwait(false));
+            return new NodeProbeResult(node, syncs, await notReady.ConfigureAwait(false));
         })).ConfigureAwait(false);
         return (view.Membership, looks);
     }
@@ -48,8 +48,8 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
     /// <summary>Returns the node's failing readiness checks, or null.</summary>
     private async Task<string?> NotReadyAsync(NodeReport node, CancellationToken cancel) =>
         await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false)
-            is { Outcome: not AttemptOutcome.Answered, Answer: { } answer }
-            ? NodeLook.FailedChecks(answer.Text)
+            is { Outcome: not AttemptOutcome.Answered, Response: { } response }
+            ? NodeProbeResult.FailedChecks(response.Text)
             : null;
 
     private async Task<Attempt<RestResponse>?> GetAsync(NodeReport node, string path, CancellationToken cancel) =>

@@ -28,14 +28,14 @@ internal sealed record HashComparison(long At, IReadOnlyList<(string Node, strin
 /// </summary>
 internal sealed class StateHashes(IReadOnlyList<string> nodes)
 {
-    private readonly SortedDictionary<long, SortedDictionary<string, string>> _told = [];
+    private readonly SortedDictionary<long, SortedDictionary<string, string>> _reported = [];
 
     public void Add(string node, ulong index, string hash)
     {
-        if (!_told.TryGetValue((long)index, out var hashes))
+        if (!_reported.TryGetValue((long)index, out var hashes))
         {
             hashes = new SortedDictionary<string, string>(StringComparer.Ordinal);
-            _told.Add((long)index, hashes);
+            _reported.Add((long)index, hashes);
         }
 
         hashes[node] = hash;
@@ -48,7 +48,7 @@ internal sealed class StateHashes(IReadOnlyList<string> nodes)
     public HashComparison? Compare()
     {
         HashComparison? common = null;
-        foreach (var (index, hashes) in _told)
+        foreach (var (index, hashes) in _reported)
         {
             var comparison = new HashComparison(index, [.. hashes.Select(one => (one.Key, one.Value))]);
             if (!comparison.IsEqual)

@@ -67,7 +67,7 @@ internal static class HealthCommand
     {
         var call = RestRequest.Get($"{path}?verbose");
         var attempt = await cluster.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
-        return attempt.Answer switch
+        return attempt.Response switch
         {
             { IsSuccess: true } => new State(endpoint, HasAnswered: true, Failure: null),
             { } refused => new State(endpoint, HasAnswered: true, FailuresOf(refused), attempt.Causes),
@@ -78,13 +78,13 @@ internal static class HealthCommand
     /// <summary>
     /// Extracts the reasons of the failed checks, or returns the whole error if the response lists none.
     /// </summary>
-    private static string FailuresOf(RestResponse answer)
+    private static string FailuresOf(RestResponse response)
     {
-        var failed = answer.Text.Split('\n')
+        var failed = response.Text.Split('\n')
             .Where(line => line.StartsWith(FailedCheck, StringComparison.Ordinal) && line.Contains(Reason))
             .Select(line => line[(line.IndexOf(Reason, StringComparison.Ordinal) + Reason.Length)..])
             .ToArray();
-        return failed.Length > 0 ? string.Join("; ", failed) : answer.Error;
+        return failed.Length > 0 ? string.Join("; ", failed) : response.Error;
     }
 
     private static void Print(string format, State[] states)

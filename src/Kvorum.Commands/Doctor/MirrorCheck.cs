@@ -32,20 +32,20 @@ internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoi
         var clock = Stopwatch.StartNew();
         var call = new RestRequest(HttpMethod.Post, "/v1/mirror/compare");
         var attempt = await client.SendToAsync(endpoint, call, timeout, cancel).ConfigureAwait(false);
-        if (attempt.Answer?.AccessError is { } refusal)
+        if (attempt.Response?.AccessError is { } refusal)
         {
             throw refusal;
         }
 
-        if (attempt.Answer is not { IsSuccess: true } answer)
+        if (attempt.Response is not { IsSuccess: true } response)
         {
             return new MirrorResult(node.Name, node.Mirror?.Url ?? "", null, attempt.Problem);
         }
 
-        var number = NodeResponse.Read<ScheduledComparison>(answer.Body).Comparison;
+        var number = NodeResponse.Read<ScheduledComparison>(response.Body).Comparison;
         while (true)
         {
-            var report = await NodeQuestion.AskAsync(client, endpoint, timeout, cancel).ConfigureAwait(false);
+            var report = await NodeStatusQuery.AskAsync(client, endpoint, timeout, cancel).ConfigureAwait(false);
             var mirror = report.Mirror ?? node.Mirror;
             if (mirror?.LastComparison is { } last && last.Number >= number)
             {

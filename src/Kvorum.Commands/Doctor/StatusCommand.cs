@@ -23,7 +23,7 @@ internal static class StatusCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var timeout = parsed.GetValue<string?>("--timeout") is null
-                ? DoctorCommand.AnswerMax
+                ? DoctorCommand.ResponseTimeout
                 : cluster.Options.Timeout;
             var first = await SampleAsync().ConfigureAwait(false);
             var view = first;

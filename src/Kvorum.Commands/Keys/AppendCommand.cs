@@ -22,9 +22,9 @@ internal static class AppendCommand
         {
             var name = KeyCalls.Required(parsed.GetRequiredValue(key));
             var text = await ValueInput.ReadAsync(parsed.GetRequiredValue(item), cancel).ConfigureAwait(false);
-            var answer = await cluster.SendAsync(CallOf(name, text), cancel).ConfigureAwait(false);
-            KeyCalls.Demand(answer);
-            var done = JsonNode.Parse(answer.Body);
+            var response = await cluster.SendAsync(CallOf(name, text), cancel).ConfigureAwait(false);
+            KeyCalls.EnsureSuccess(response);
+            var done = JsonNode.Parse(response.Body);
             var revision = (long?)done?["revision"];
             var items = (long?)done?["results"]?[0]?["append"]?["count"];
             OutputFormat.PrintDone(parsed.Format(), "OK", new() { ["revision"] = revision, ["items"] = items });

@@ -171,7 +171,7 @@ internal static class LeaseCommand
         var request = RestRequest.Get($"/v1/locks?prefix={Uri.EscapeDataString(key)}");
         var attempt = await cluster.SendToAsync(cluster.Options.Endpoints[0], request, UserWaitMax, cancel)
             .ConfigureAwait(false);
-        return attempt.Answer is not { IsSuccess: true } response ? null
+        return attempt.Response is not { IsSuccess: true } response ? null
             : NodeResponse.Read<Listing<LockReport>>(response.Body).Items.SelectMany(one => one.Contenders)
                 .FirstOrDefault(contender => contender.Lease == id)?.User;
     }

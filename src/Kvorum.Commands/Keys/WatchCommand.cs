@@ -11,7 +11,7 @@ namespace Kvorum.Commands.Keys;
 internal static class WatchCommand
 {
     /// <summary>How often the connection state is checked. Shorter interruptions may go unreported.</summary>
-    private static readonly TimeSpan BreakTold = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ConnectionCheckInterval = TimeSpan.FromSeconds(2);
 
     public static Command Create()
     {
@@ -55,7 +55,7 @@ internal static class WatchCommand
     private static async Task PrintAsync(KvorumClient cluster, Watcher watcher, string format, CancellationToken stop)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var breaks = TellBreaksAsync(cluster.Options, watcher, end.Token);
+        var breaks = ReportDisconnectsAsync(cluster.Options, watcher, end.Token);
         try
         {
             await foreach (var told in watcher.WithCancellation(stop).ConfigureAwait(false))
@@ -74,11 +74,12 @@ internal static class WatchCommand
     }
 
     /// <summary>Reports disconnects and reconnects on stderr, which the watch itself would hide.</summary>
-    private static async Task TellBreaksAsync(KvorumClientOptions options, Watcher watcher, CancellationToken end)
+    private static async Task ReportDisconnectsAsync(
+        KvorumClientOptions options, Watcher watcher, CancellationToken end)
     {
         var wasConnected = true;
         var told = Array.Empty<string>();
-        using var timer = new PeriodicTimer(BreakTold);
+        using var timer = new PeriodicTimer(ConnectionCheckInterval);
         while (await timer.WaitForNextTickAsync(end).ConfigureAwait(false))
         {
             if (watcher.IsConnected != wasConnected)
@@ -107,9 +108,10 @@ internal static class WatchCommand
     {
         using var fresh = new KvorumClient(options);
         var attempts = await Task.WhenAll(options.Endpoints.Select(
-            url => fresh.SendToAsync(url, RestRequest.Get("/version"), BreakTold, cancel))).ConfigureAwait(false);
+            url => fresh.SendToAsync(url, RestRequest.Get("/version"), ConnectionCheckInterval, cancel)))
+            .ConfigureAwait(false);
         return [.. options.Endpoints.Zip(attempts)
-            .Where(one => one.Second.Answer is null)
+            .Where(one => one.Second.Response is null)
             .Select(one => $"{ServeSettings.UrlText(one.First)}: {one.Second.Problem}")];
     }
 

@@ -46,16 +46,16 @@ internal sealed record FaultAmount(string Name, string Description, Func<string,
     public static readonly FaultAmount Count = new(
         "COUNT", "Number of messages. [default: 1]", text => Amount.Count(text, 1, 1000))
     {
-        Usual = "1",
+        DefaultValue = "1",
     };
 
     /// <summary>The default value; null if the argument is required.</summary>
-    public string? Usual { get; private init; }
+    public string? DefaultValue { get; private init; }
 
     public Argument<string> Argument()
     {
         var argument = new Argument<string>(Name) { Description = Description };
-        if (Usual is { } usual)
+        if (DefaultValue is { } usual)
         {
             argument.DefaultValueFactory = _ => usual;
         }

@@ -23,25 +23,26 @@ internal sealed class LabCalls(KvorumClient client)
 
     public Task<byte[]> StatusAsync(CancellationToken cancel) => SendAsync(Status, cancel);
 
-    /// <param name="wish">The request body that describes the fault.</param>
-    /// <param name="lasts">The fault's duration; null to keep it until it is cleared.</param>
-    public Task<byte[]> BeginAsync(string path, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
+    /// <param name="spec">The request body that describes the fault.</param>
+    /// <param name="duration">The fault's duration; null to keep it until it is cleared.</param>
+    public Task<byte[]> BeginAsync(string path, TimeSpan? duration, JsonObject spec, CancellationToken cancel)
     {
-        wish.WithOptional("seconds", lasts?.TotalSeconds)["owner"] = Owner;
-        return SendAsync(new RestRequest(HttpMethod.Post, path, wish), cancel);
+        spec.WithOptional("seconds", duration?.TotalSeconds)["owner"] = Owner;
+        return SendAsync(new RestRequest(HttpMethod.Post, path, spec), cancel);
     }
 
     /// <summary>Partitions the cluster into the given groups.</summary>
     public Task<byte[]> PartitionAsync(
-        IEnumerable<IEnumerable<string>> groups, TimeSpan? lasts, CancellationToken cancel) =>
-        BeginAsync("/lab/partition", lasts, new() { ["groups"] = groups.Select(OutputFormat.ToJson).ToJson() }, cancel);
+        IEnumerable<IEnumerable<string>> groups, TimeSpan? duration, CancellationToken cancel) =>
+        BeginAsync(
+            "/lab/partition", duration, new() { ["groups"] = groups.Select(OutputFormat.ToJson).ToJson() }, cancel);
 
     /// <summary>Performs an action, such as "stop" or "kill", on one node.</summary>
-    public Task<byte[]> DoAsync(string node, string action, TimeSpan? lasts, CancellationToken cancel) =>
-        BeginAsync($"/lab/nodes/{Uri.EscapeDataString(node)}/{action}", lasts, [], cancel);
+    public Task<byte[]> DoAsync(string node, string action, TimeSpan? duration, CancellationToken cancel) =>
+        BeginAsync($"/lab/nodes/{Uri.EscapeDataString(node)}/{action}", duration, [], cancel);
 
     /// <summary>Starts one more node.</summary>
-    public Task<byte[]> AddAsync(CancellationToken cancel) => BeginAsync("/lab/nodes", lasts: null, [], cancel);
+    public Task<byte[]> AddAsync(CancellationToken cancel) => BeginAsync("/lab/nodes", duration: null, [], cancel);
 
     public Task<byte[]> EndAsync(string fault, CancellationToken cancel) =>
         SendAsync(new RestRequest(HttpMethod.Delete, $"/lab/faults/{Uri.EscapeDataString(fault)}"), cancel);
@@ -51,14 +52,14 @@ internal sealed class LabCalls(KvorumClient client)
 
     private async Task<byte[]> SendAsync(RestRequest call, CancellationToken cancel)
     {
-        var answer = await client.SendAsync(call, cancel).ConfigureAwait(false);
-        if (answer.IsSuccess)
+        var response = await client.SendAsync(call, cancel).ConfigureAwait(false);
+        if (response.IsSuccess)
         {
-            return answer.Body;
+            return response.Body;
         }
 
-        var text = answer.Error;
-        if (answer.ProblemType is RouteNotFound
+        var text = response.Error;
+        if (response.ProblemType is RouteNotFound
             && await client.SendAsync(Status, cancel).ConfigureAwait(false) is { ProblemType: RouteNotFound })
         {
             throw new CommandFailedException(
@@ -69,8 +70,8 @@ internal sealed class LabCalls(KvorumClient client)
 
         var (property, argument) = Arguments.FirstOrDefault(
             one => text.StartsWith(one.Property, StringComparison.Ordinal));
-        throw answer.Status is WrongStatus or NotFoundStatus && property is not null
+        throw response.Status is WrongStatus or NotFoundStatus && property is not null
             ? new UsageException(argument + text[property.Length..])
-            : new CommandFailedException(ExitCode.Failed, text, answer.Causes);
+            : new CommandFailedException(ExitCode.Failed, text, response.Causes);
     }
 }

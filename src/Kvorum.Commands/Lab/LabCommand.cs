@@ -39,9 +39,9 @@ internal static class LabCommand
         Do("candidate", "Start an election without a pre-vote.", "{0} is a candidate."),
         Other("add", "Start a new node that joins the cluster.", [], async (_, lab, cancel) =>
         {
-            var answer = await lab.AddAsync(cancel).ConfigureAwait(false);
-            var name = NodeResponse.Read<LabAddition>(answer).Node;
-            return [($"{name} started and is joining. Remove it with 'kvorum member remove {name}'.", answer)];
+            var response = await lab.AddAsync(cancel).ConfigureAwait(false);
+            var name = NodeResponse.Read<LabAddition>(response).Node;
+            return [($"{name} started and is joining. Remove it with 'kvorum member remove {name}'.", response)];
         }),
         report,
         LabExportCommand.Create(),
@@ -55,12 +55,12 @@ internal static class LabCommand
         command.SetAction(async (parsed, cancel) =>
         {
             using var client = common.Connect(parsed);
-            var answer = await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false);
+            var response = await new LabCalls(client).StatusAsync(cancel).ConfigureAwait(false);
             var reports = await Task.WhenAll(
-                NodeResponse.Read<LabView>(answer).Nodes.Where(node => node.Up).Select(node => node.Endpoint)
-                    .OfType<Uri>().Select(url => NodeQuestion.AskAsync(client, url, AskMax, cancel)))
+                NodeResponse.Read<LabView>(response).Nodes.Where(node => node.Up).Select(node => node.Endpoint)
+                    .OfType<Uri>().Select(url => NodeStatusQuery.AskAsync(client, url, AskMax, cancel)))
                 .ConfigureAwait(false);
-            LabOutput.Status(common.Format(parsed), answer, reports);
+            LabOutput.Status(common.Format(parsed), response, reports);
             return ExitCode.Done;
         });
         return command;
@@ -75,7 +75,7 @@ internal static class LabCommand
         };
         return Fault(
             "partition", "Partition the cluster, replacing any existing partition.", [groups],
-            async (parsed, lab, lasts, cancel) =>
+            async (parsed, lab, duration, cancel) =>
             {
                 var names = parsed.GetRequiredValue(groups).Select(NamesOf).ToArray();
                 if (names.Length < 2)
@@ -85,16 +85,16 @@ internal static class LabCommand
                         + $"'{string.Join(',', names[0])}'.");
                 }
 
-                var answer = await lab.PartitionAsync(names, lasts, cancel).ConfigureAwait(false);
-                return [(LabOutput.Begun(answer), answer)];
+                var response = await lab.PartitionAsync(names, duration, cancel).ConfigureAwait(false);
+                return [(LabOutput.Begun(response), response)];
             });
     }
 
     private static Command Heal() => Other(
         "heal", "Clear all faults and restart stopped nodes.", [], async (_, lab, cancel) =>
         {
-            var answer = await lab.HealAsync(cancel).ConfigureAwait(false);
-            return [("All faults were cleared.", answer)];
+            var response = await lab.HealAsync(cancel).ConfigureAwait(false);
+            return [("All faults were cleared.", response)];
         });
 
     private static Command End()
@@ -115,20 +115,20 @@ internal static class LabCommand
         var from = new Argument<string>("FROM") { Description = "Sending nodes, such as n1,n2, or 'all'." };
         var to = new Argument<string>("TO") { Description = "Receiving nodes, such as n1,n2, or 'all'." };
         var number = amount?.Argument();
-        return Fault(kind, description, [from, to, number], async (parsed, lab, lasts, cancel) =>
+        return Fault(kind, description, [from, to, number], async (parsed, lab, duration, cancel) =>
         {
             var sends = parsed.GetRequiredValue(from);
             var hears = parsed.GetRequiredValue(to);
             var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
             var needsAll = sends == Everybody || hears == Everybody;
             var all = needsAll ? await NamesAsync(lab, cancel).ConfigureAwait(false) : [];
-            var wish = new JsonObject
+            var spec = new JsonObject
             {
                 ["kind"] = kind,
                 ["from"] = (sends == Everybody ? all : NamesOf(sends)).ToJson(),
                 ["to"] = (hears == Everybody ? all : NamesOf(hears)).ToJson(),
             };
-            return await BeginAsync(lab, lasts, wish.WithOptional("amount", much), cancel).ConfigureAwait(false);
+            return await BeginAsync(lab, duration, spec.WithOptional("amount", much), cancel).ConfigureAwait(false);
         });
     }
 
@@ -136,11 +136,11 @@ internal static class LabCommand
     {
         var nodes = new Argument<string>("NODE") { Description = "One or more nodes, such as n1,n2." };
         var number = amount?.Argument();
-        return Fault(kind, description, [nodes, number], (parsed, lab, lasts, cancel) =>
+        return Fault(kind, description, [nodes, number], (parsed, lab, duration, cancel) =>
         {
             var much = amount?.Of(parsed.GetRequiredValue(number!)); // The argument exists if amount does.
-            var wish = new JsonObject { ["kind"] = kind, ["nodes"] = NamesOf(parsed.GetRequiredValue(nodes)).ToJson() };
-            return BeginAsync(lab, lasts, wish.WithOptional("amount", much), cancel);
+            var spec = new JsonObject { ["kind"] = kind, ["nodes"] = NamesOf(parsed.GetRequiredValue(nodes)).ToJson() };
+            return BeginAsync(lab, duration, spec.WithOptional("amount", much), cancel);
         });
     }
 
@@ -153,7 +153,7 @@ internal static class LabCommand
             : Other(action, description, [nodes], (parsed, lab, cancel) => DoAsync(parsed, lab, null, cancel));
 
         async Task<List<(string, byte[])>> DoAsync(
-            ParseResult parsed, LabCalls lab, TimeSpan? lasts, CancellationToken cancel)
+            ParseResult parsed, LabCalls lab, TimeSpan? duration, CancellationToken cancel)
         {
             // Validate all names before acting on any node.
             var known = await NamesAsync(lab, cancel).ConfigureAwait(false);
@@ -164,14 +164,14 @@ internal static class LabCommand
                     $"NODE: expected node names ({string.Join(", ", known)}), found '{unknown}'.");
             }
 
-            var told = new List<(string, byte[])>();
+            var results = new List<(string, byte[])>();
             foreach (var node in names)
             {
-                var answer = await lab.DoAsync(node, action, lasts, cancel).ConfigureAwait(false);
-                told.Add((string.Format(null, done, node), answer));
+                var response = await lab.DoAsync(node, action, duration, cancel).ConfigureAwait(false);
+                results.Add((string.Format(null, done, node), response));
             }
 
-            return told;
+            return results;
         }
     }
 
@@ -184,10 +184,10 @@ internal static class LabCommand
     private static string[] NamesOf(string text) => text.Split(',', StringSplitOptions.TrimEntries);
 
     private static async Task<List<(string, byte[])>> BeginAsync(
-        LabCalls lab, TimeSpan? lasts, JsonObject wish, CancellationToken cancel)
+        LabCalls lab, TimeSpan? duration, JsonObject spec, CancellationToken cancel)
     {
-        var answer = await lab.BeginAsync("/lab/faults", lasts, wish, cancel).ConfigureAwait(false);
-        return [(LabOutput.Begun(answer), answer)];
+        var response = await lab.BeginAsync("/lab/faults", duration, spec, cancel).ConfigureAwait(false);
+        return [(LabOutput.Begun(response), response)];
     }
 
     private static Command Other(
@@ -221,10 +221,10 @@ internal static class LabCommand
         common.AddTo(command, isFault);
         command.SetAction(async (parsed, cancel) =>
         {
-            var lasts = isFault ? common.Lasts(parsed) : null;
+            var duration = isFault ? common.Lasts(parsed) : null;
             using var client = common.Connect(parsed);
             LabOutput.Did(
-                common.Format(parsed), await run(parsed, new LabCalls(client), lasts, cancel).ConfigureAwait(false));
+                common.Format(parsed), await run(parsed, new LabCalls(client), duration, cancel).ConfigureAwait(false));
             return ExitCode.Done;
         });
         return command;

@@ -8,7 +8,7 @@ namespace Kvorum.Commands.Lab;
 internal sealed class LabOptions
 {
     /// <summary>The default endpoints: five nodes of 'kvorum up', because the first may have been killed.</summary>
-    public const string EndpointsUsual = "http://127.0.0.1:2379,http://127.0.0.1:2389,http://127.0.0.1:2399,"
+    public const string DefaultEndpoints = "http://127.0.0.1:2379,http://127.0.0.1:2389,http://127.0.0.1:2399,"
         + "http://127.0.0.1:2409,http://127.0.0.1:2419";
 
     private const long DayMilliseconds = 24 * 60 * 60 * 1000;
@@ -38,7 +38,7 @@ internal sealed class LabOptions
     public string Format(ParseResult parsed) => parsed.GetRequiredValue(_output);
 
     public KvorumClient Connect(ParseResult parsed) =>
-        Client.Open(parsed, Client.Endpoints(parsed, EndpointsUsual), Client.Timeout(parsed));
+        Client.Open(parsed, Client.Endpoints(parsed, DefaultEndpoints), Client.Timeout(parsed));
 
     /// <summary>The duration from --for; null to keep the fault until it is cleared.</summary>
     public TimeSpan? Lasts(ParseResult parsed) =>

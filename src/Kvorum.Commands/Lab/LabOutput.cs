@@ -11,15 +11,15 @@ namespace Kvorum.Commands.Lab;
 internal static class LabOutput
 {
     /// <summary>Prints a command's results, as a line for each or as one JSON document.</summary>
-    /// <param name="told">The message and the response body of each action.</param>
-    public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> told)
+    /// <param name="results">The message and the response body of each action.</param>
+    public static void Did(string format, IReadOnlyList<(string Text, byte[] Answer)> results)
     {
         if (format == OutputFormat.Table)
         {
-            foreach (var (text, answer) in told)
+            foreach (var (text, response) in results)
             {
                 Console.WriteLine(text);
-                SayWhoMissedIt(answer);
+                SayWhoMissedIt(response);
             }
 
             return;
@@ -27,17 +27,17 @@ internal static class LabOutput
 
         OutputFormat.Print(format, OutputFormat.Document(json =>
         {
-            if (told.Count != 1)
+            if (results.Count != 1)
             {
                 json.WriteStartArray();
             }
 
-            foreach (var (_, answer) in told)
+            foreach (var (_, response) in results)
             {
-                json.WriteRawValue(answer);
+                json.WriteRawValue(response);
             }
 
-            if (told.Count != 1)
+            if (results.Count != 1)
             {
                 json.WriteEndArray();
             }
@@ -45,21 +45,21 @@ internal static class LabOutput
     }
 
     /// <summary>Describes a new fault, such as "n1-7 cuts n1 → n2 for 30 s."</summary>
-    public static string Begun(byte[] answer)
+    public static string Begun(byte[] response)
     {
-        var fault = NodeResponse.Read<LabFault>(answer);
+        var fault = NodeResponse.Read<LabFault>(response);
         return $"{fault.Id} {fault.Text}{(fault.Until is { } until ? $" for {Seconds(until - fault.Started)}" : "")}.";
     }
 
-    public static void Status(string format, byte[] answer, IReadOnlyList<NodeReport> reports)
+    public static void Status(string format, byte[] response, IReadOnlyList<NodeReport> reports)
     {
         if (format == OutputFormat.Json)
         {
-            Console.WriteLine(Json(answer, reports));
+            Console.WriteLine(Json(response, reports));
             return;
         }
 
-        var view = NodeResponse.Read<LabView>(answer);
+        var view = NodeResponse.Read<LabView>(response);
         if (format == OutputFormat.Simple)
         {
             foreach (var node in view.Nodes)
@@ -81,9 +81,9 @@ internal static class LabOutput
     /// <summary>
     /// Adds each node's role, term and commit index to the lab's status, with the field names of 'kvorum status'.
     /// </summary>
-    private static string Json(byte[] answer, IReadOnlyList<NodeReport> reports)
+    private static string Json(byte[] response, IReadOnlyList<NodeReport> reports)
     {
-        var status = JsonNode.Parse(answer)!; // The response is always an object with an array of named nodes.
+        var status = JsonNode.Parse(response)!; // The response is always an object with an array of named nodes.
         foreach (var node in status["nodes"]!.AsArray())
         {
             var report = ReportOf((string)node!["name"]!, reports);
@@ -163,9 +163,9 @@ internal static class LabOutput
     private static string Seconds(TimeSpan time) =>
         string.Create(CultureInfo.InvariantCulture, $"{Math.Max(0, time.TotalSeconds):0.#} s");
 
-    private static void SayWhoMissedIt(byte[] answer)
+    private static void SayWhoMissedIt(byte[] response)
     {
-        var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(answer).Missed ?? []);
+        var missed = string.Join(", ", NodeResponse.Read<LabDelivery>(response).Missed ?? []);
         if (missed.Length > 0)
         {
             Console.Error.WriteLine($"{missed} will learn of the active faults once reachable.");

@@ -110,7 +110,8 @@ internal static class DeadLettersCommand
             if (items.Items.Count == 0)
             {
                 await Console.Error.WriteLineAsync(
-                    $"The queue {TypedText.Quote(name)} is empty or does not exist. 'kvorum queues' lists the others.")
+                    $"The queue {UserInputText.Quote(name)} is empty or does not exist. 'kvorum queues' lists the "
+                    + "others.")
                     .ConfigureAwait(false);
             }
         }
@@ -156,7 +157,8 @@ internal static class DeadLettersCommand
                 .ConfigureAwait(false) == 0)
             {
                 throw new CommandFailedException(
-                    ExitCode.NotFound, $"The queue has no dead letter {TypedText.Quote(id)}. Nothing was requeued.");
+                    ExitCode.NotFound,
+                    $"The queue has no dead letter {UserInputText.Quote(id)}. Nothing was requeued.");
             }
         }
 

@@ -190,7 +190,7 @@ internal static class ListingCommands
 internal sealed record ListingQuery(string Prefix, long Limit = 100, string Cursor = "")
 {
     public string Scope =>
-        (Prefix.Length == 0 ? "" : $" under the prefix {TypedText.Quote(Prefix)}")
+        (Prefix.Length == 0 ? "" : $" under the prefix {UserInputText.Quote(Prefix)}")
         + ", among the keys that you may read";
 
     public RestRequest Request(string what) => RestRequest.Get(

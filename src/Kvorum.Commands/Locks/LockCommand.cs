@@ -30,7 +30,7 @@ internal static class LockCommand
         client.AddTo(command);
         command.SetAction(async (parsed, cancel) =>
         {
-            var patience = parsed.GetValue(wait) is { } text
+            var waitLimit = parsed.GetValue(wait) is { } text
                 ? OptionText.Duration("--wait", text, 0, WaitMillisecondsMax)
                 : Timeout.InfiniteTimeSpan;
             var wanted = KeyCalls.Required(parsed.GetRequiredValue(name), "NAME");
@@ -47,19 +47,19 @@ internal static class LockCommand
             {
                 OnWaiting = LockOptions.ReportWaiting,
             };
-            return await RunAsync(asked, patience, program, locks.Output(parsed)).ConfigureAwait(false);
+            return await RunAsync(asked, waitLimit, program, locks.Output(parsed)).ConfigureAwait(false);
         });
         return command;
     }
 
-    private static async Task<int> RunAsync(DistributedLock asked, TimeSpan patience, string[] program, string format)
+    private static async Task<int> RunAsync(DistributedLock asked, TimeSpan waitLimit, string[] program, string format)
     {
         HeldLock? held = null;
         try
         {
             var code = await Interruption.RunAsync(async stop =>
             {
-                held = await AcquireAsync(asked, patience, stop).ConfigureAwait(false);
+                held = await AcquireAsync(asked, waitLimit, stop).ConfigureAwait(false);
                 if (program.Length > 0)
                 {
                     return ExitCode.Done;
@@ -81,11 +81,11 @@ internal static class LockCommand
         }
     }
 
-    private static async Task<HeldLock> AcquireAsync(DistributedLock asked, TimeSpan patience, CancellationToken stop)
+    private static async Task<HeldLock> AcquireAsync(DistributedLock asked, TimeSpan waitLimit, CancellationToken stop)
     {
         try
         {
-            return await asked.TryAcquireAsync(patience, stop).ConfigureAwait(false)
+            return await asked.TryAcquireAsync(waitLimit, stop).ConfigureAwait(false)
                 ?? throw new CommandFailedException(ExitCode.Failed, "Timed out waiting for the lock.");
         }
         catch (OperationCanceledException)

@@ -13,7 +13,7 @@ internal static partial class LockedCommand
     private const int SigKill = 9;
 
     /// <summary>The interval for checking whether all of the command's processes have exited.</summary>
-    private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The time between SIGTERM and SIGKILL when the command is stopped.</summary>
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(10);
@@ -76,23 +76,23 @@ internal static partial class LockedCommand
             return;
         }
 
-        var family = ProcessFamily.Of(process.Id);
+        var family = ProcessTree.Of(process.Id);
         Send(family, SigTerm);
         var clock = Stopwatch.StartNew();
-        while (family.Any(ProcessFamily.IsRunning))
+        while (family.Any(ProcessTree.IsRunning))
         {
             if (clock.Elapsed > GracePeriod)
             {
                 Send(family, SigKill);
             }
 
-            await Task.Delay(LookPeriod).ConfigureAwait(false);
+            await Task.Delay(PollInterval).ConfigureAwait(false);
         }
     }
 
     private static void Send(IReadOnlyList<ProcessId> family, int signal)
     {
-        foreach (var process in family.Where(ProcessFamily.IsRunning))
+        foreach (var process in family.Where(ProcessTree.IsRunning))
         {
             _ = SendSignal(process.Id, signal); // Errors are ignored: the process may have just exited.
         }

@@ -14,11 +14,12 @@ internal static class ChangeText
     /// Describes a change's result, such as "voters n1, n2, n3 (quorum 2, 1 may fail)"; null if the response has no
     /// plan.
     /// </summary>
-    public static string? Plan(byte[] answer) =>
-        PlanIn(answer) is { } plan ? Voters(plan.VotersAfter, plan.QuorumAfter, plan.FailuresToleratedAfter) : null;
+    public static string? Plan(byte[] response) =>
+        PlanIn(response) is { } plan ? Voters(plan.VotersAfter, plan.QuorumAfter, plan.FailuresToleratedAfter) : null;
 
     /// <summary>Whether the node was a voter when the change was asked for.</summary>
-    public static bool VotedBefore(byte[] answer, string node) => PlanIn(answer)?.VotersBefore.Contains(node) == true;
+    public static bool VotedBefore(byte[] response, string node) =>
+        PlanIn(response)?.VotersBefore.Contains(node) == true;
 
     public static string Voters(MembersReport report) => Voters(report.Voters, report.Quorum, report.FailuresTolerated);
 
@@ -28,9 +29,9 @@ internal static class ChangeText
     /// <summary>
     /// Formats a node's response, with its membership replaced by <paramref name="membersAfter"/> if that is given.
     /// </summary>
-    public static string Json(byte[] answer, byte[]? membersAfter = null)
+    public static string Json(byte[] response, byte[]? membersAfter = null)
     {
-        var document = NodeResponse.Read<JsonObject>(answer);
+        var document = NodeResponse.Read<JsonObject>(response);
         if (membersAfter is not null)
         {
             foreach (var (name, value) in NodeResponse.Read<JsonObject>(membersAfter))
@@ -48,11 +49,11 @@ internal static class ChangeText
     private static string Pretty(JsonNode document) =>
         OutputFormat.Document(Renamed(document)!); // Renamed returns null only for a null argument.
 
-    private static ChangePlan? PlanIn(byte[] answer)
+    private static ChangePlan? PlanIn(byte[] response)
     {
         try
         {
-            return ServerJson.Read<ChangePlan>(answer);
+            return ServerJson.Read<ChangePlan>(response);
         }
         catch (JsonException)
         {

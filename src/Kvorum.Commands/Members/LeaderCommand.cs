@@ -24,7 +24,7 @@ internal static class LeaderCommand
         {
             var answer = await cluster.SendAsync(RestRequest.Get(Path), cancel)
                 .ConfigureAwait(false);
-            MemberCalls.Demand(answer);
+            MemberCalls.EnsureSuccess(answer);
             return Print(answer, parsed.Format(), leader => leader);
         });
     }
@@ -40,7 +40,7 @@ internal static class LeaderCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var answer = await MoveAsync(cluster, parsed.GetValue(to), cancel).ConfigureAwait(false);
-            MemberCalls.Demand(answer);
+            MemberCalls.EnsureSuccess(answer);
             var code = Print(answer, parsed.Format(), leader => $"{leader} is the leader.");
             if (NodeResponse.Read<LeaderReport>(answer.Body).Preferred is { } preferred)
             {

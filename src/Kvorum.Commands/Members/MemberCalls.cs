@@ -19,10 +19,10 @@ internal sealed class MemberCalls(KvorumClient cluster)
     /// <summary>Fetches the membership, confirmed by a quorum, along with the raw response body.</summary>
     public async Task<(MembersReport Report, byte[] Body)> ListAsync(CancellationToken cancel)
     {
-        var answer = await cluster.SendAsync(RestRequest.Get(ListPath), cancel)
+        var response = await cluster.SendAsync(RestRequest.Get(ListPath), cancel)
             .ConfigureAwait(false);
-        Demand(answer);
-        return await FromLeaderAsync(answer, cancel).ConfigureAwait(false);
+        EnsureSuccess(response);
+        return await FromLeaderAsync(response, cancel).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -32,9 +32,9 @@ internal sealed class MemberCalls(KvorumClient cluster)
     {
         foreach (var endpoint in cluster.Options.Endpoints)
         {
-            if (await AskOneAsync(endpoint, cluster.Options.Timeout, cancel).ConfigureAwait(false) is { } answer)
+            if (await AskOneAsync(endpoint, cluster.Options.Timeout, cancel).ConfigureAwait(false) is { } response)
             {
-                return (MembersAnswer.Parse(answer.Body), answer.Body);
+                return (MembershipParser.Parse(response.Body), response.Body);
             }
         }
 
@@ -47,8 +47,8 @@ internal sealed class MemberCalls(KvorumClient cluster)
         HttpMethod method, string path, bool isDryRun, JsonNode? body, CancellationToken cancel)
     {
         var call = isDryRun ? new(method, $"{path}?dryRun=true", body) : RestRequest.Write(method, path, body);
-        var answer = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
-        if (answer is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete && !isDryRun)
+        var response = await cluster.SendAsync(call, cancel).ConfigureAwait(false);
+        if (response is { Status: 404, IsRepeated: true } && method == HttpMethod.Delete && !isDryRun)
         {
             // The first attempt removed the member, but its response was lost.
             var (report, _) = await ListAsync(cancel).ConfigureAwait(false);
@@ -59,11 +59,12 @@ internal sealed class MemberCalls(KvorumClient cluster)
             return ServerJson.ToBytes(result);
         }
 
-        Demand(answer);
-        return answer.Body;
+        EnsureSuccess(response);
+        return response.Body;
     }
 
-    public static JsonObject WishBody(string name, Uri peerUrl, IReadOnlyList<Uri>? clientUrls, bool staysLearner) =>
+    public static JsonObject NewMemberBody(
+        string name, Uri peerUrl, IReadOnlyList<Uri>? clientUrls, bool staysLearner) =>
         new JsonObject { ["name"] = name, ["peerUrl"] = UrlText(peerUrl) }
             .WithOptional("clientUrls", clientUrls?.Select(UrlText).ToJson())
             .WithOptional("learner", staysLearner ? true : null);
@@ -74,11 +75,11 @@ internal sealed class MemberCalls(KvorumClient cluster)
     /// Throws if the request failed. For a refused membership change, the message includes the quorum that would have
     /// resulted.
     /// </summary>
-    public static void Demand(RestResponse answer)
+    public static void EnsureSuccess(RestResponse response)
     {
-        if (!answer.IsSuccess)
+        if (!response.IsSuccess)
         {
-            throw new CommandFailedException(ExitCode.Failed, answer.Error + PlanOf(answer.Body), answer.Causes);
+            throw new CommandFailedException(ExitCode.Failed, response.Error + PlanOf(response.Body), response.Causes);
         }
     }
 
@@ -90,24 +91,24 @@ internal sealed class MemberCalls(KvorumClient cluster)
     /// response.
     /// </summary>
     private async Task<(MembersReport Report, byte[] Body)> FromLeaderAsync(
-        RestResponse answer, CancellationToken cancel)
+        RestResponse response, CancellationToken cancel)
     {
-        var report = MembersAnswer.Parse(answer.Body);
+        var report = MembershipParser.Parse(response.Body);
         if (report.Members.FirstOrDefault(member => member.IsLeader) is not { EntriesBehind: null } leader)
         {
-            return (report, answer.Body);
+            return (report, response.Body);
         }
 
         var urls = MemberUrls.Of(leader, report, cluster.Options.Endpoints);
         if (cluster.Options.SafeAmong(urls) is [])
         {
-            return (report, answer.Body);
+            return (report, response.Body);
         }
 
         var fromLeader = await MemberUrls
             .AskAsync(cluster.Options, leader, urls, AskAsync, found => found is not null, cancel)
             .ConfigureAwait(false);
-        return fromLeader ?? (report, answer.Body);
+        return fromLeader ?? (report, response.Body);
 
         // Verify who responds: from this machine, an advertised URL may lead to another cluster or program.
         async Task<(MembersReport, byte[])?> AskAsync(Uri url, CancellationToken stop)
@@ -134,6 +135,6 @@ internal sealed class MemberCalls(KvorumClient cluster)
     {
         var call = RestRequest.Get($"{ListPath}?consistency=local");
         var attempt = await cluster.SendToAsync(endpoint, call, limit, cancel).ConfigureAwait(false);
-        return attempt.Answer is { IsSuccess: true } answer ? answer : null;
+        return attempt.Response is { IsSuccess: true } response ? response : null;
     }
 }

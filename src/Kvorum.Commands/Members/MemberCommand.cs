@@ -59,32 +59,34 @@ internal static class MemberCommand
         {
             Description = "Keep it a non-voting learner until 'member promote'.",
         };
-        var place = new PlaceOptions();
+        var addresses = new MemberAddressOptions();
         var common = new MemberOptions();
         var command = new Command("add", "Add a node as a learner and promote it once it catches up.") { name };
-        place.AddTo(command);
+        addresses.AddTo(command);
         command.Add(staysLearner);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
-            var peerUrl = place.PeerUrl(parsed);
+            var peerUrl = addresses.PeerUrl(parsed);
             var isLearner = parsed.GetValue(staysLearner);
-            var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), isLearner);
-            var answer = await calls.ChangeAsync(HttpMethod.Post, "/v1/members", common.IsDryRun(parsed), body, cancel)
+            var body = MemberCalls.NewMemberBody(node, peerUrl, addresses.ClientUrls(parsed), isLearner);
+            var response = await calls
+                .ChangeAsync(HttpMethod.Post, "/v1/members", common.IsDryRun(parsed), body, cancel)
                 .ConfigureAwait(false);
-            if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(answer, node))
+            if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(response, node))
             {
-                StartLine.Print(MembersAnswer.Parse(answer), node, peerUrl);
+                StartLine.Print(MembershipParser.Parse(response), node, peerUrl);
             }
 
-            var isVoter = ChangeText.VotedBefore(answer, node);
-            var stays = isLearner || MembersAnswer.Parse(answer).Find(node) is { Kind: "learner" };
+            var isVoter = ChangeText.VotedBefore(response, node);
+            var stays = isLearner || MembershipParser.Parse(response).Find(node) is { Kind: "learner" };
             var accepted = isVoter ? $"{node} is already a voter."
                 : isLearner ? $"{node} is a learner."
                 : stays ? $"{node} is already a learner; promote it with 'kvorum member promote {node}'."
                 : $"{node} is a learner and will be promoted.";
             return await common.FinishAsync(
-                parsed, answer, accepted, stays ? null : VoterWait(common.Wait(parsed, calls), answer, node, cancel),
+                parsed, response, accepted,
+                stays ? null : VoterWait(common.Wait(parsed, calls), response, node, cancel),
                 isVoter ? accepted : $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
@@ -97,11 +99,11 @@ internal static class MemberCommand
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
-            var answer = await calls.ChangeAsync(
+            var response = await calls.ChangeAsync(
                 HttpMethod.Delete, MemberCalls.PathOf(node), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
             return await common.FinishAsync(
-                parsed, answer, $"{node} is leaving.",
+                parsed, response, $"{node} is leaving.",
                 () => common.Wait(parsed, calls).ForRemovalAsync(node, cancel), $"{node} was removed.")
                 .ConfigureAwait(false);
         });
@@ -115,13 +117,13 @@ internal static class MemberCommand
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var node = MemberName(parsed, name);
-            var answer = await calls.ChangeAsync(
+            var response = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(node, "promote"), common.IsDryRun(parsed), body: null, cancel)
                 .ConfigureAwait(false);
-            var isVoter = ChangeText.VotedBefore(answer, node);
+            var isVoter = ChangeText.VotedBefore(response, node);
             var accepted = isVoter ? $"{node} is already a voter." : $"{node} is being promoted.";
             return await common.FinishAsync(
-                parsed, answer, accepted, VoterWait(common.Wait(parsed, calls), answer, node, cancel),
+                parsed, response, accepted, VoterWait(common.Wait(parsed, calls), response, node, cancel),
                 isVoter ? accepted : $"{node} was promoted to voter.").ConfigureAwait(false);
         });
     }
@@ -130,33 +132,33 @@ internal static class MemberCommand
     {
         var old = new Argument<string>("OLD") { Description = "The member to replace; it may be down." };
         var name = new Argument<string>("NEW") { Description = "The new node's name." };
-        var place = new PlaceOptions();
+        var addresses = new MemberAddressOptions();
         var common = new MemberOptions();
         var command = new Command(
             "replace", "Replace a member atomically once the new node catches up.") { old, name };
-        place.AddTo(command);
+        addresses.AddTo(command);
         return common.Bind(command, async (parsed, calls, cancel) =>
         {
             var gone = MemberName(parsed, old);
             var node = MemberName(parsed, name);
-            var peerUrl = place.PeerUrl(parsed);
-            var body = MemberCalls.WishBody(node, peerUrl, place.ClientUrls(parsed), staysLearner: false);
-            var answer = await calls.ChangeAsync(
+            var peerUrl = addresses.PeerUrl(parsed);
+            var body = MemberCalls.NewMemberBody(node, peerUrl, addresses.ClientUrls(parsed), staysLearner: false);
+            var response = await calls.ChangeAsync(
                 HttpMethod.Post, MemberCalls.PathOf(gone, "replace"), common.IsDryRun(parsed), body, cancel)
                 .ConfigureAwait(false);
-            if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(answer, node))
+            if (!common.IsDryRun(parsed) && !ChangeText.VotedBefore(response, node))
             {
-                StartLine.Print(MembersAnswer.Parse(answer), node, peerUrl);
+                StartLine.Print(MembershipParser.Parse(response), node, peerUrl);
             }
 
-            var isDone = ChangeText.VotedBefore(answer, node) && MembersAnswer.Parse(answer).Find(gone) is null;
+            var isDone = ChangeText.VotedBefore(response, node) && MembershipParser.Parse(response).Find(gone) is null;
             var accepted = isDone
                 ? $"{node} is already a voter and {gone} is not a member."
                 : $"{node} is a learner and will replace {gone}.";
             var wait = common.Wait(parsed, calls);
             return await common.FinishAsync(
-                parsed, answer, accepted,
-                isDone ? VoterWait(wait, answer, node, cancel) : () => wait.ForVoterAsync(node, gone, cancel),
+                parsed, response, accepted,
+                isDone ? VoterWait(wait, response, node, cancel) : () => wait.ForVoterAsync(node, gone, cancel),
                 isDone ? accepted : $"{node} has replaced {gone}.").ConfigureAwait(false);
         });
     }
@@ -175,7 +177,7 @@ internal static class MemberCommand
         return command.WithClient(async (parsed, cluster, cancel) =>
         {
             var node = MemberName(parsed, name);
-            var url = PlaceOptions.PeerUrl(parsed.GetRequiredValue(peerUrl));
+            var url = MemberAddressOptions.PeerUrl(parsed.GetRequiredValue(peerUrl));
             var (report, _) = await new MemberCalls(cluster).ListAsync(cancel).ConfigureAwait(false);
             var member = report.Find(node) ?? throw new CommandFailedException(
                 ExitCode.Failed, $"Member: expected the name of a member, found '{node}'.");
@@ -191,11 +193,12 @@ internal static class MemberCommand
     /// <summary>
     /// Returns the wait for a promotion; null if the node was already a voter and no change can be in progress.
     /// </summary>
-    private static Func<Task<byte[]>>? VoterWait(MemberWait wait, byte[] answer, string node, CancellationToken cancel)
+    private static Func<Task<byte[]>>? VoterWait(
+        MemberWait wait, byte[] response, string node, CancellationToken cancel)
     {
-        var report = MembersAnswer.Parse(answer);
+        var report = MembershipParser.Parse(response);
         var mayBeInProgress = report.ChangeInProgress is not false && report.Find(node) is { Kind: "voter" };
-        return mayBeInProgress || !ChangeText.VotedBefore(answer, node)
+        return mayBeInProgress || !ChangeText.VotedBefore(response, node)
             ? () => wait.ForVoterAsync(node, inPlaceOf: null, cancel)
             : null;
     }

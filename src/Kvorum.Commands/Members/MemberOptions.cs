@@ -49,11 +49,11 @@ internal sealed class MemberOptions
     /// Waits for completion and returns the new membership; null if there is nothing to wait for.
     /// </param>
     public async Task<int> FinishAsync(
-        ParseResult parsed, byte[] answer, string accepted, Func<Task<byte[]>>? wait, string done)
+        ParseResult parsed, byte[] response, string accepted, Func<Task<byte[]>>? wait, string done)
     {
         if (IsDryRun(parsed))
         {
-            return PrintDryRun(parsed, answer);
+            return PrintDryRun(parsed, response);
         }
 
         var isWaiting = wait is not null && parsed.GetValue(_wait);
@@ -66,29 +66,29 @@ internal sealed class MemberOptions
         var format = parsed.Format();
         if (format != OutputFormat.Table)
         {
-            OutputFormat.Print(format, ChangeText.Json(answer, after));
+            OutputFormat.Print(format, ChangeText.Json(response, after));
             return ExitCode.Done;
         }
 
         Console.WriteLine(after is null ? accepted : done);
-        Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(after ?? answer))}.");
+        Console.WriteLine($"Now: {ChangeText.Voters(MembershipParser.Parse(after ?? response))}.");
         return ExitCode.Done;
     }
 
-    private static int PrintDryRun(ParseResult parsed, byte[] answer)
+    private static int PrintDryRun(ParseResult parsed, byte[] response)
     {
-        var refusal = NodeResponse.Read<ChangeResult>(answer).Refusal;
+        var refusal = NodeResponse.Read<ChangeResult>(response).Refusal;
         var format = parsed.Format();
         if (format != OutputFormat.Table)
         {
-            OutputFormat.Print(format, ChangeText.Json(answer, membersAfter: null));
+            OutputFormat.Print(format, ChangeText.Json(response, membersAfter: null));
         }
         else
         {
             Console.WriteLine(refusal is null ? "The change would be "
                 + "accepted." : $"The change would be rejected: {refusal}");
-            Console.WriteLine($"Now: {ChangeText.Voters(MembersAnswer.Parse(answer))}.");
-            if (ChangeText.Plan(answer) is { } plan)
+            Console.WriteLine($"Now: {ChangeText.Voters(MembershipParser.Parse(response))}.");
+            if (ChangeText.Plan(response) is { } plan)
             {
                 Console.WriteLine($"Then: {plan}.");
             }

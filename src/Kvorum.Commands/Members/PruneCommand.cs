@@ -98,7 +98,7 @@ internal static class PruneCommand
             await calls.ChangeAsync(HttpMethod.Delete, MemberCalls.PathOf(name), isDryRun: false, null, cancel)
                 .ConfigureAwait(false);
             isAccepted = true;
-            return MembersAnswer.Parse(
+            return MembershipParser.Parse(
                 await new MemberWait(calls, WaitLimit).ForRemovalAsync(name, cancel).ConfigureAwait(false));
         }
         catch (CommandFailedException e)

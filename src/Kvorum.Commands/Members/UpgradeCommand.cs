@@ -24,7 +24,7 @@ internal static class UpgradeCommand
         new Command(name, description).WithClient(async (parsed, cluster, cancel) =>
         {
             var response = await SendAsync(cluster, request, cancel).ConfigureAwait(false);
-            MemberCalls.Demand(response);
+            MemberCalls.EnsureSuccess(response);
             Print(response.Body, parsed.Format());
             return ExitCode.Done;
         });

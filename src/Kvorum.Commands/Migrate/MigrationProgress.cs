@@ -15,7 +15,7 @@ internal sealed class MigrationProgress : IProgress<SnapshotProgress>, IDisposab
 
     public MigrationProgress() => _line = new ProgressLine(() => _text());
 
-    public void Say(string message) => _line.Say(message);
+    public void PrintLine(string message) => _line.PrintLine(message);
 
     public void Show(string what, long done, long total) => Show(() => string.Create(
         CultureInfo.InvariantCulture,
@@ -27,7 +27,7 @@ internal sealed class MigrationProgress : IProgress<SnapshotProgress>, IDisposab
         if (!ProgressLine.IsShown && _silent.Elapsed >= LinePeriod)
         {
             _silent.Restart();
-            Say(text());
+            PrintLine(text());
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     /// </summary>
     private const int QuietAttemptsMax = 3;
 
-    private const int PollsPerUpkeep = 10;
+    private const int PollsPerMaintenance = 10;
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromSeconds(1);
 
@@ -47,7 +47,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             }
             catch (KvorumUnavailableException e) when (_sourceId != 0)
             {
-                progress.Say($"{e.Message} Trying again.");
+                progress.PrintLine($"{e.Message} Trying again.");
                 await Task.Delay(PollPeriod, cancel).ConfigureAwait(false);
             }
         }
@@ -118,7 +118,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             return status;
         }
 
-        progress.Say(status.Migration is null ? "Copying a snapshot." : $"Resuming after revision {status.Revision}.");
+        progress.PrintLine(
+            status.Migration is null ? "Copying a snapshot." : $"Resuming after revision {status.Revision}.");
         using var snapshot = await source.OpenSnapshotAsync(progress, cancel).ConfigureAwait(false);
         var compacted = snapshot.CompactedRevision;
         status = await SetAsync(MigrationPhase.Copying, compacted, cancel).ConfigureAwait(false);
@@ -201,13 +202,13 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
 
         var copied = (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision;
         await RequireChangesAfterAsync(copied, cancel).ConfigureAwait(false);
-        progress.Say("Ready. Stop the source's clients, then run 'kvorum migrate cut-over'.");
+        progress.PrintLine("Ready. Stop the source's clients, then run 'kvorum migrate cut-over'.");
         for (var poll = 0;
             await target.ReadAsync(cancel).ConfigureAwait(false) is { Migration.RefusesWrites: true } status; poll++)
         {
             var lag = Math.Max(0, await SourceRevisionAsync(cancel).ConfigureAwait(false) - status.Revision);
             progress.Show(() => $"following: revision {status.Revision}, {lag} behind the source");
-            if (poll % PollsPerUpkeep == 0)
+            if (poll % PollsPerMaintenance == 0)
             {
                 await UpdateAuthAsync(mustBeExact: false, cancel).ConfigureAwait(false);
                 await UpdateCompactionAsync(status.CompactedRevision, cancel).ConfigureAwait(false);
@@ -226,12 +227,12 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
             {
                 var keys = await CompareKeysAsync(revision, cancel).ConfigureAwait(false);
                 await SetAsync(MigrationPhase.Compared, revision, cancel).ConfigureAwait(false);
-                progress.Say($"Compared {keys} keys at revision {revision}: both sides are equal.");
+                progress.PrintLine($"Compared {keys} keys at revision {revision}: both sides are equal.");
                 return;
             }
             catch (KvorumCompactedException)
             {
-                progress.Say($"Revision {revision} was compacted during the comparison. Comparing a newer one.");
+                progress.PrintLine($"Revision {revision} was compacted during the comparison. Comparing a newer one.");
                 await FollowChangesAsync(await SourceRevisionAsync(cancel).ConfigureAwait(false), cancel)
                     .ConfigureAwait(false);
             }
@@ -331,7 +332,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     private async Task ReportFinishedAsync(CancellationToken cancel)
     {
         var revision = (await target.ReadAsync(cancel).ConfigureAwait(false)).Migration?.Revision;
-        progress.Say($"The target is open. It took over at revision {revision}.");
+        progress.PrintLine($"The target is open. It took over at revision {revision}.");
         try
         {
             var newest = await SourceRevisionAsync(cancel).ConfigureAwait(false);
@@ -345,7 +346,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
         catch (KvorumUnavailableException)
         {
-            progress.Say("The source does not respond, so it was not checked for later writes.");
+            progress.PrintLine("The source does not respond, so it was not checked for later writes.");
         }
     }
 
@@ -366,7 +367,7 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     /// </summary>
     private Task<TargetStatus> FailAsync(string difference, long revision, CancellationToken cancel)
     {
-        progress.Say(difference);
+        progress.PrintLine(difference);
         return SetAsync(MigrationPhase.Failed, revision, cancel);
     }
 

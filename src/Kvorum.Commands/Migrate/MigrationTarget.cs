@@ -31,7 +31,7 @@ internal sealed class MigrationTarget(KvorumClient client)
                 ExitCode.Failed, "--endpoints: expected a Kvorum node with migrations, found an older one or etcd.");
         }
 
-        MemberCalls.Demand(response);
+        MemberCalls.EnsureSuccess(response);
         return NodeResponse.Read<Server.MigrationReport>(response.Body);
     }
 

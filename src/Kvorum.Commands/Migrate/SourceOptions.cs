@@ -33,7 +33,7 @@ internal sealed class SourceOptions
             KeyPath = PathArgument.Read(_key.Name, parsed.GetValue(_key)),
         };
         var endpoints = OptionText.Read(
-            _urls.Name, TypedText.Clean(parsed.GetValue(_urls) ?? ""),
+            _urls.Name, UserInputText.Clean(parsed.GetValue(_urls) ?? ""),
             text => SettingText.Endpoints(text, (files.TrustedCaPath ?? files.CertificatePath) is not null));
         try
         {

@@ -6,14 +6,14 @@ namespace Kvorum.Commands;
 /// </summary>
 internal static class EndlessRun
 {
-    private static readonly TimeSpan LookPeriod = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     public static Task<int> RunAsync(Func<CancellationToken, Task> work) => Interruption.RunAsync(async stop =>
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
 
         // Poll for a closed pipe, because .NET's Console ignores broken-pipe errors.
-        using var look = new Timer(_ => EndWhenNobodyReads(end), null, LookPeriod, LookPeriod);
+        using var timer = new Timer(_ => CancelIfOutputClosed(end), null, PollInterval, PollInterval);
         try
         {
             await work(end.Token).ConfigureAwait(false);
@@ -26,7 +26,7 @@ internal static class EndlessRun
         return ExitCode.Done;
     });
 
-    private static void EndWhenNobodyReads(CancellationTokenSource end)
+    private static void CancelIfOutputClosed(CancellationTokenSource end)
     {
         if (StandardStreams.IsOutputClosed)
         {

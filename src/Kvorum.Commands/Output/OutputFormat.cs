@@ -31,10 +31,10 @@ internal static class OutputFormat
     /// </summary>
     public static string[] ExpandShortForm(Command command, string[] args)
     {
-        var place = Array.FindLastIndex(
+        var index = Array.FindLastIndex(
             [.. args.TakeWhile(word => word != "--")], static (string word) => word is "-o" or ['-', 'o', '=', ..]);
-        return place >= 0 && command.Options.Any(option => option.Name == "--output")
-            ? [.. args[..place], $"--output{args[place][2..]}", .. args[(place + 1)..]]
+        return index >= 0 && command.Options.Any(option => option.Name == "--output")
+            ? [.. args[..index], $"--output{args[index][2..]}", .. args[(index + 1)..]]
             : args;
     }
 

@@ -16,9 +16,10 @@ internal static class PasswordFile
         try
         {
             var lines = Decode(SavedText.ReadBytes(path, BytesMax)).Split('\r', '\n');
-            return lines.Where(line => !line.All(TypedText.IsBlank)).ToArray() switch
+            return lines.Where(line => !line.All(UserInputText.IsBlank)).ToArray() switch
             {
-                [var line] when TypedText.IsBlank(line[0]) || TypedText.IsBlank(line[^1]) || line.Any(char.IsControl) =>
+                [var line] when UserInputText.IsBlank(line[0]) || UserInputText.IsBlank(line[^1])
+                    || line.Any(char.IsControl) =>
                     throw new FormatException(
                         "the password has surrounding white space or a control character. Remove it or, if it is "
                         + "intended, pass the password in the environment"),
@@ -28,7 +29,7 @@ internal static class PasswordFile
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"{source}: cannot read {TypedText.Quote(path)}: {e.Message.TrimEnd('.')}.");
+            throw new UsageException($"{source}: cannot read {UserInputText.Quote(path)}: {e.Message.TrimEnd('.')}.");
         }
     }
 

@@ -3,7 +3,9 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands;
 
-/// <summary>Resolves every path argument, so that all commands follow the rules of <see cref="TypedPath"/>.</summary>
+/// <summary>
+/// Resolves every path argument, so that all commands follow the rules of <see cref="UserInputPath"/>.
+/// </summary>
 internal static class PathArgument
 {
     /// <exception cref="UsageException">The path is empty or ambiguous.</exception>
@@ -12,7 +14,7 @@ internal static class PathArgument
     {
         try
         {
-            return text is null ? null : TypedPath.ResolveOption(name, text, text.Length > 0 ? isInUse : null);
+            return text is null ? null : UserInputPath.ResolveOption(name, text, text.Length > 0 ? isInUse : null);
         }
         catch (ArgumentException e)
         {

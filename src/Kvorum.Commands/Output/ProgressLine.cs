@@ -10,7 +10,7 @@ namespace Kvorum.Commands;
 internal sealed class ProgressLine : IDisposable
 {
     private const int BarWidth = 24;
-    private const int WidthUsual = 80;
+    private const int WidthDefault = 80;
 
     private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(200);
 
@@ -56,7 +56,7 @@ internal sealed class ProgressLine : IDisposable
     }
 
     /// <summary>Prints a permanent line above the progress line.</summary>
-    public void Say(string line)
+    public void PrintLine(string line)
     {
         lock (_lock)
         {
@@ -86,7 +86,7 @@ internal sealed class ProgressLine : IDisposable
             }
 
             // A line that wraps cannot be rewritten. Some terminals do not say how wide they are.
-            var width = Console.WindowWidth is > 0 and var columns ? columns : WidthUsual;
+            var width = Console.WindowWidth is > 0 and var columns ? columns : WidthDefault;
             line = line.Length < width ? line : line[..(width - 1)];
             Console.Error.Write("\r" + line.PadRight(_width));
             _width = line.Length;

@@ -5,7 +5,7 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Parsing;
 
 /// <summary>What a word would be read as, if it is not an option.</summary>
-internal enum WordPlace
+internal enum ArgumentRole
 {
     /// <summary>A name, path or number, or a word that the command has no use for.</summary>
     Name = 0,
@@ -39,16 +39,16 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     public static bool IsDoubtful(string word) => word is ['-', '-', not '-', ..];
 
     /// <param name="argument">The argument's name in the command's help.</param>
-    public static WordPlace PlaceOf(string command, string? argument) => argument switch
+    public static ArgumentRole RoleOf(string command, string? argument) => argument switch
     {
-        "VALUE" or "ITEM" => WordPlace.Value,
-        "KEY" => WordPlace.Key,
-        "PREFIX" or "END" => WordPlace.Prefix,
-        "NAME" when command is "lock" or "unlock" or "elect" => WordPlace.Prefix,
-        _ => WordPlace.Name,
+        "VALUE" or "ITEM" => ArgumentRole.Value,
+        "KEY" => ArgumentRole.Key,
+        "PREFIX" or "END" => ArgumentRole.Prefix,
+        "NAME" when command is "lock" or "unlock" or "elect" => ArgumentRole.Prefix,
+        _ => ArgumentRole.Name,
     };
 
-    public bool Refuses(string word, WordPlace place)
+    public bool Refuses(string word, ArgumentRole role)
     {
         var name = NameOf(word);
         if (!OptionShape().IsMatch(name))
@@ -57,12 +57,12 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
         }
 
         var isLong = name[1] == '-';
-        return place switch
+        return role switch
         {
-            WordPlace.Name => true,
-            WordPlace.Prefix when !GeneratedShape().IsMatch(name) => true,
+            ArgumentRole.Name => true,
+            ArgumentRole.Prefix when !GeneratedShape().IsMatch(name) => true,
             _ when word == "-o" => false, // Released as a valid key and value.
-            WordPlace.Key when isLong || name.Length == 2 => true,
+            ArgumentRole.Key when isLong || name.Length == 2 => true,
             _ when word.TrimEnd().Any(char.IsWhiteSpace) => false,
             _ => isLong ? IsNearOption(name) : IsOptionWithOneDash(name),
         };
@@ -78,7 +78,7 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
             : OptionsUnder(root).Contains(name) ? " It belongs to another command."
             : ForeignOptions.Etcdctl.Contains(name) ? " It belongs to etcdctl, which also works with Kvorum."
             : "";
-        return $"Unknown option {TypedText.Quote(name)}.{advice}";
+        return $"Unknown option {UserInputText.Quote(name)}.{advice}";
 
         // A real option is seldom a typo: neither --keys nor --keys-only means the private key.
         bool IsClose(string option) => option != "--key"

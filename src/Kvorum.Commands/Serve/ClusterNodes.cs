@@ -16,7 +16,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
     {
         if (!MemberName.IsValid(name))
         {
-            Fail($"expected a node's name to be {MemberName.Expected}, found {TypedText.Quote(name)}");
+            Fail($"expected a node's name to be {MemberName.Expected}, found {UserInputText.Quote(name)}");
         }
         else if (own.ContainsKey("name"))
         {
@@ -38,14 +38,14 @@ internal sealed class ClusterNodes(string path, List<string> errors)
     public void Select(Dictionary<string, GivenSetting> shared, IReadOnlyDictionary<string, GivenSetting> above)
     {
         var named = above.GetValueOrDefault("name") ?? shared.GetValueOrDefault("name");
-        var name = TypedText.Clean(named?.Text ?? "");
+        var name = UserInputText.Clean(named?.Text ?? "");
         if (!_nodes.TryGetValue(name, out var own))
         {
             errors.Add(
                 $"--name: expected one of the nodes in '{path}' ({string.Join(", ", _nodes.Keys)}), found "
                 + (named is null
                     ? "no name. Pass --name, or set KVORUM_NAME."
-                    : $"{TypedText.Quote(name)} ({named.Source})"));
+                    : $"{UserInputText.Quote(name)} ({named.Source})"));
             return;
         }
 
@@ -84,7 +84,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
     }
 
     private static bool ComesLater(Dictionary<string, GivenSetting> own) => own.ContainsKey("join")
-        || TypedText.Clean(own.GetValueOrDefault("initial-cluster-state")?.Text ?? "")
+        || UserInputText.Clean(own.GetValueOrDefault("initial-cluster-state")?.Text ?? "")
             .Equals("existing", StringComparison.OrdinalIgnoreCase);
 
     /// <returns>NAME=URL, or null after an error.</returns>

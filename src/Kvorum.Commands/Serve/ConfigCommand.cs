@@ -37,7 +37,7 @@ internal static class ConfigCommand
             {
                 foreach (var warning in warnings)
                 {
-                    Console.Error.WriteLine($"Warning: {TypedText.Escape(warning)}");
+                    Console.Error.WriteLine($"Warning: {UserInputText.Escape(warning)}");
                 }
             }
         });
@@ -51,7 +51,7 @@ internal static class ConfigCommand
             var values = settings.ToJson(
                 setting => setting.Name,
                 setting => new JsonObject { ["value"] = setting.Value, ["source"] = setting.Source }
-                    .WithOptional("from", setting.Place));
+                    .WithOptional("from", setting.Location));
             var shown = warnings.ToJson();
             Console.WriteLine(OutputFormat.Document(new JsonObject { ["settings"] = values, ["warnings"] = shown }));
             return;
@@ -60,14 +60,14 @@ internal static class ConfigCommand
         var table = Terminal.Table("SETTING", "VALUE", "SOURCE");
         foreach (var setting in settings)
         {
-            var value = TypedText.Escape(setting.Value ?? "-");
+            var value = UserInputText.Escape(setting.Value ?? "-");
             if (format == OutputFormat.Simple)
             {
                 Console.WriteLine($"{setting.Name}, {value}, {setting.Source}");
             }
 
-            var from = setting.Origin is SettingOrigin.Derived && setting.Place is not null ? " from" : "";
-            var source = TypedText.Escape($"{setting.Source}{from} {setting.Place}".TrimEnd());
+            var from = setting.Origin is SettingOrigin.Derived && setting.Location is not null ? " from" : "";
+            var source = UserInputText.Escape($"{setting.Source}{from} {setting.Location}".TrimEnd());
             table.AddRow(new Text(setting.Name), new Text(value), new Text(source));
         }
 

@@ -146,8 +146,8 @@ internal sealed class ConsoleLogger(ConsoleLoggerFactory factory, string categor
 
     private string Text(DateTime time, LogLevel level, EventId id, string message, Exception? exception)
     {
-        var line = $"{TextOf(time)} {NameOf(level),-5} {category}[{id.Id}] {TypedText.Escape(message)}";
-        var trace = exception?.ToString().ReplaceLineEndings("\n").Split('\n').Select(TypedText.Escape) ?? [];
+        var line = $"{TextOf(time)} {NameOf(level),-5} {category}[{id.Id}] {UserInputText.Escape(message)}";
+        var trace = exception?.ToString().ReplaceLineEndings("\n").Split('\n').Select(UserInputText.Escape) ?? [];
         return string.Join(Environment.NewLine, trace.Prepend(line));
     }
 

@@ -6,7 +6,7 @@ namespace Kvorum.Commands.Serve;
 
 /// <summary>The value that a node would use for a setting, without secrets.</summary>
 /// <param name="Value">Null if the setting is not set.</param>
-internal sealed record EffectiveSetting(string Name, string? Value, SettingOrigin Origin, string? Place)
+internal sealed record EffectiveSetting(string Name, string? Value, SettingOrigin Origin, string? Location)
 {
     public string Source => Origin.ToString().ToLowerInvariant();
 }
@@ -33,7 +33,7 @@ internal static partial class EffectiveSettings
             if (!isReplaced && given.TryGetValue(name, out var value))
             {
                 var text = name is "data-dir" or "initial-cluster" ? computed : Shown(name, setting.Clean(value.Text));
-                return new(name, text, value.Origin, value.Place);
+                return new(name, text, value.Origin, value.Location);
             }
 
             return computed is not null && computed != setting.DefaultText

@@ -25,7 +25,7 @@ internal static class EngineChoice
     /// <exception cref="UsageException">
     /// RocksDB is requested but not installed; the message names the package.
     /// </exception>
-    public static void DemandInstalled(EngineKind? engine)
+    public static void EnsureInstalled(EngineKind? engine)
     {
         if (engine is EngineKind.RocksDb && RocksLibrary.Missing is { } reason)
         {
@@ -55,7 +55,7 @@ internal static class EngineChoice
             return null;
         }
 
-        DemandInstalled(EngineKind.RocksDb);
+        EnsureInstalled(EngineKind.RocksDb);
         return new StorageEngine(
             RocksDbName, owner => RocksDirectory.Open(path, options, new EngineIdentity(owner.ClusterId, owner.Node)));
     }

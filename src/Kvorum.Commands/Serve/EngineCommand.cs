@@ -63,7 +63,7 @@ internal static class EngineCommand
 
     private static ConversionResult Convert(string dataDir, EngineKind to)
     {
-        EngineChoice.DemandInstalled(EngineKind.RocksDb);
+        EngineChoice.EnsureInstalled(EngineKind.RocksDb);
         if (!File.Exists(Path.Combine(dataDir, DataPathCheck.MemberFileName)))
         {
             throw new UsageException($"--data-dir: expected the directory of a node, found '{dataDir}'.");

@@ -29,7 +29,7 @@ internal static class EtcdEnvironment
         var given = new Dictionary<string, GivenSetting>(StringComparer.Ordinal);
         foreach (var flag in EtcdFlagTable.All)
         {
-            if (environment.TryGetValue(flag.Variable, out var text) && TypedText.Clean(text).Length > 0)
+            if (environment.TryGetValue(flag.Variable, out var text) && UserInputText.Clean(text).Length > 0)
             {
                 given[flag.Key] = new GivenSetting(text, SettingOrigin.Variable, flag.Variable);
             }
@@ -49,7 +49,7 @@ internal static class EtcdEnvironment
         ];
         if (unknown.Length > 0)
         {
-            warnings.Add($"unknown variables were ignored: {string.Join(", ", unknown.Select(TypedText.Quote))}");
+            warnings.Add($"unknown variables were ignored: {string.Join(", ", unknown.Select(UserInputText.Quote))}");
         }
 
         if (given.ContainsKey("data-dir"))
@@ -72,8 +72,8 @@ internal static class EtcdEnvironment
         if (DropImageDirectory(environment, own) is { } kept && kept != named.TrimEnd('/'))
         {
             warnings.Add(
-                $"data-dir {TypedText.Quote(named)} in the settings file is ignored, because {kept} holds a node; stop "
-                + "the node and move that directory's contents");
+                $"data-dir {UserInputText.Quote(named)} in the settings file is ignored, because {kept} holds a node; "
+                + "stop the node and move that directory's contents");
         }
     }
 
@@ -119,8 +119,8 @@ internal static class EtcdEnvironment
         List<string> errors)
     {
         string[] added = [.. Identity.Where(key => given.ContainsKey(key) && !own.ContainsKey(key))];
-        if (added.Length == 0 || SettingsOf(own) is not { } alone || NoteOf(alone) is not { } note
-            || !Opens(alone, note))
+        if (added.Length == 0 || SettingsOf(own) is not { } alone || MetadataOf(alone) is not { } metadata
+            || !Opens(alone, metadata))
         {
             return;
         }
@@ -132,21 +132,21 @@ internal static class EtcdEnvironment
             return;
         }
 
-        if (PathOf(merged) == path && Opens(merged, note))
+        if (PathOf(merged) == path && Opens(merged, metadata))
         {
             var isNamed = own.ContainsKey(EtcdCommandLine.AsEtcd)
                 || (given.ContainsKey("data-dir") && SettingsOf(given) is { } theirs && PathOf(theirs) == path);
             added = isNamed ? [] : Array.FindAll(added, key => IsForAnotherNode(key, merged));
         }
-        else if (PathOf(merged) != path && NoteOf(merged) is { } other && Opens(merged, other))
+        else if (PathOf(merged) != path && MetadataOf(merged) is { } other && Opens(merged, other))
         {
             errors.Add(
-                $"--data-dir: both {TypedText.Quote(path)} and {TypedText.Quote(PathOf(merged))}, which the ETCD_* "
-                + "variables select, hold a node. Choose one with --data-dir.");
+                $"--data-dir: both {UserInputText.Quote(path)} and {UserInputText.Quote(PathOf(merged))}, which the "
+                + "ETCD_* variables select, hold a node. Choose one with --data-dir.");
             return;
         }
 
-        Ignore(given, added, $"the node in {TypedText.Quote(path)} keeps its identity and data", warnings);
+        Ignore(given, added, $"the node in {UserInputText.Quote(path)} keeps its identity and data", warnings);
     }
 
     /// <summary>
@@ -155,7 +155,7 @@ internal static class EtcdEnvironment
     private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
     {
         "force-new-cluster" => true,
-        "wal-dir" => !File.Exists(Path.Combine(PathOf(merged), WalDirectory.NoteName)),
+        "wal-dir" => !File.Exists(Path.Combine(PathOf(merged), WalDirectory.IdFileName)),
         "initial-cluster" => merged.Server.InitialCluster is [_, ..] all && all.All(one => one.Name != merged.Name),
         _ => false,
     };
@@ -183,8 +183,8 @@ internal static class EtcdEnvironment
     private static string PathOf(ServeSettings settings) =>
         Path.TrimEndingDirectorySeparator(Path.GetFullPath(settings.DataDir ?? settings.DefaultDataDir));
 
-    private static MemberNote? NoteOf(ServeSettings settings) => MemberNote.Load(PathOf(settings));
+    private static MemberMetadata? MetadataOf(ServeSettings settings) => MemberMetadata.Load(PathOf(settings));
 
-    private static bool Opens(ServeSettings settings, MemberNote note) =>
-        note.Name == settings.Name && (note.IsJoined || note.Token == settings.Server.InitialClusterToken);
+    private static bool Opens(ServeSettings settings, MemberMetadata metadata) =>
+        metadata.Name == settings.Name && (metadata.IsJoined || metadata.Token == settings.Server.InitialClusterToken);
 }

@@ -55,9 +55,10 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
 
     /// <summary>Adds a warning or an error for a flag that Kvorum does not honor.</summary>
     /// <param name="isIdle">Whether etcd would ignore the flag too, in which case it only causes a warning.</param>
-    public void Judge(GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
+    public void ReportUnsupported(
+        GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
     {
-        var text = Server.TypedText.Clean(value.Text);
+        var text = Server.UserInputText.Clean(value.Text);
         try
         {
             if (text.Length == 0 || Canonical(text) == Row.Unless)

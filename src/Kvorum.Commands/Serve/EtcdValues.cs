@@ -10,7 +10,7 @@ internal static class EtcdValues
     {
         foreach (var (key, value) in given.ToArray())
         {
-            var text = TypedText.Clean(value.Text);
+            var text = UserInputText.Clean(value.Text);
             var isForEtcd = IsForEtcd(key, value, isEtcd);
             if (isForEtcd && UnknownItems(key, text) is [_, ..] unknown)
             {
@@ -54,7 +54,7 @@ internal static class EtcdValues
             }
         }
 
-        string TextOf(string key) => TypedText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
+        string TextOf(string key) => UserInputText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
 
         // Without TLS, etcd ignores certificate requirements and serves all clients.
         bool HasTls(string port) => TextOf($"{port}cert-file") != "" || TextOf($"{port}trusted-ca-file") != ""
@@ -67,12 +67,12 @@ internal static class EtcdValues
     private static bool IsForEtcd(string key, GivenSetting value, bool isEtcd) => value.Origin switch
     {
         SettingOrigin.Flag => isEtcd && EtcdFlagTable.All.Any(flag => flag.Key == key),
-        SettingOrigin.Variable => value.Place?.StartsWith(EtcdEnvironment.Prefix, StringComparison.Ordinal) is true,
+        SettingOrigin.Variable => value.Location?.StartsWith(EtcdEnvironment.Prefix, StringComparison.Ordinal) is true,
         _ => value.IsFromEtcdFile,
     };
 
     private static string[] ItemsOf(string list) =>
-        [.. list.Split(',').Select(TypedText.Clean).Where(item => item.Length > 0)];
+        [.. list.Split(',').Select(UserInputText.Clean).Where(item => item.Length > 0)];
 
     /// <summary>
     /// Returns the unsupported items of a list, provided that dropping them does not make the setting more permissive.

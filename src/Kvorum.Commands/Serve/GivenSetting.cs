@@ -11,8 +11,8 @@ internal enum SettingOrigin
 }
 
 /// <summary>The text of a setting, as given.</summary>
-/// <param name="Place">The variable's name, or the file as messages show it.</param>
-internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? Place = null)
+/// <param name="Location">The variable's name, or the file as messages show it.</param>
+internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? Location = null)
 {
     /// <summary>
     /// Whether the value comes from an etcd configuration file, which may hold numbers that Kvorum would reject.
@@ -23,9 +23,9 @@ internal sealed record GivenSetting(string Text, SettingOrigin Origin, string? P
     public string Source => Origin switch
     {
         SettingOrigin.Flag => "from the command line",
-        SettingOrigin.Variable => $"from environment {Place}",
-        SettingOrigin.File => $"from file {Place}",
-        SettingOrigin.Derived => $"derived from the nodes in {Place}",
+        SettingOrigin.Variable => $"from environment {Location}",
+        SettingOrigin.File => $"from file {Location}",
+        SettingOrigin.Derived => $"derived from the nodes in {Location}",
         _ => "default",
     };
 }

@@ -20,7 +20,8 @@ internal static class JsonFailure
             args.Contains($"--{EtcdCommandLine.AsEtcd}") ? "json" : null,
         ];
         return args is ["serve", ..] && "json".Equals(
-            formats.Select(format => Server.TypedText.Clean(format ?? "")).FirstOrDefault(format => format.Length > 0),
+            formats.Select(format => Server.UserInputText.Clean(format ?? ""))
+                .FirstOrDefault(format => format.Length > 0),
             StringComparison.OrdinalIgnoreCase);
     }
 

@@ -33,7 +33,7 @@ internal static class LogOutputs
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"--log-outputs: cannot write {TypedText.Quote(output)}: {e.Message}");
+            throw new UsageException($"--log-outputs: cannot write {UserInputText.Quote(output)}: {e.Message}");
         }
     }
 

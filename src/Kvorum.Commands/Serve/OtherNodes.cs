@@ -13,7 +13,8 @@ internal static class OtherNodes
         SettingsFile file, IReadOnlyDictionary<string, GivenSetting> above,
         IReadOnlyDictionary<string, GivenSetting> inFile)
     {
-        var named = TypedText.Clean((above.GetValueOrDefault("name") ?? inFile.GetValueOrDefault("name"))?.Text ?? "");
+        var named = UserInputText.Clean(
+            (above.GetValueOrDefault("name") ?? inFile.GetValueOrDefault("name"))?.Text ?? "");
         var known = ProblemsOf(inFile.Concat(above));
         return
             from node in file.Nodes

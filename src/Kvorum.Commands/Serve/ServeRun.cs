@@ -48,7 +48,7 @@ internal static class ServeRun
         _ = serviceStop?.ContinueWith(reason => stop.TrySetResult(reason.Result), TaskScheduler.Default);
         if (exitWhenStdinCloses)
         {
-            ParentWatch.Start(() => stop.TrySetResult("the parent process closed stdin or exited"), StopMax);
+            ParentProcessMonitor.Start(() => stop.TrySetResult("the parent process closed stdin or exited"), StopMax);
         }
 
         using var loggers = new ConsoleLoggerFactory(

@@ -79,13 +79,13 @@ internal static class ServeSettingsReader
             settings = settings.WithEtcdDefaults(given.ContainsKey);
         }
 
-        JudgeOtherFlags(given, settings, isEtcd, warnings, errors);
+        ReportUnsupportedFlags(given, settings, isEtcd, warnings, errors);
         var token = settings.Server.InitialClusterToken;
-        if (token != TypedText.Clean(token))
+        if (token != UserInputText.Clean(token))
         {
             warnings.Add(
-                $"--initial-cluster-token {(isReview ? EffectiveSettings.Hidden : TypedText.Quote(token))} includes "
-                + "quotes or white space; nodes that have the token without them belong to another cluster");
+                $"--initial-cluster-token {(isReview ? EffectiveSettings.Hidden : UserInputText.Quote(token))} "
+                + "includes quotes or white space; nodes that have the token without them belong to another cluster");
         }
 
         settings = errors.Count == 0 ? settings.Complete(errors) : settings;
@@ -94,7 +94,7 @@ internal static class ServeSettingsReader
             : throw new UsageException(string.Join(Environment.NewLine, errors));
 
         string? Variable(string name) =>
-            environment.TryGetValue(name, out var text) && TypedText.Clean(text).Length > 0 ? text : null;
+            environment.TryGetValue(name, out var text) && UserInputText.Clean(text).Length > 0 ? text : null;
     }
 
     /// <summary>Applies the given values to the defaults, without deriving dependent settings.</summary>
@@ -116,7 +116,7 @@ internal static class ServeSettingsReader
         }
     }
 
-    private static void JudgeOtherFlags(
+    private static void ReportUnsupportedFlags(
         Dictionary<string, GivenSetting> given, ServeSettings settings, bool isEtcd, ICollection<string> warnings,
         List<string> errors)
     {
@@ -129,7 +129,7 @@ internal static class ServeSettingsReader
                 var isIdle = flag.Row.IsForFirstStart
                     ? DataPathCheck.HoldsNode(path) || DataPathCheck.EtcdDatabaseIn(path) is not null
                     : isEtcd && flag.Row == EtcdFlagTable.Obsolete;
-                flag.Judge(value, isIdle, warnings, errors);
+                flag.ReportUnsupported(value, isIdle, warnings, errors);
             }
         }
     }
@@ -149,14 +149,14 @@ internal static class ServeSettingsReader
         }
 
         var unknown = environment.Keys
-            .Where(name => TypedText.Clean(name).Split(' ')[^1] // Also "export KVORUM_NAME".
+            .Where(name => UserInputText.Clean(name).Split(' ')[^1] // Also "export KVORUM_NAME".
                 .StartsWith("KVORUM_", StringComparison.OrdinalIgnoreCase))
             .Except(ServeSettingsTable.All.Select(setting => setting.Variable))
             .Except(OtherVariables)
             .Order(StringComparer.Ordinal);
         foreach (var name in unknown)
         {
-            warnings.Add($"environment {TypedText.Quote(name)} is not a known setting and was ignored");
+            warnings.Add($"environment {UserInputText.Quote(name)} is not a known setting and was ignored");
         }
     }
 }

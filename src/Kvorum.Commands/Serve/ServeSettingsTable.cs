@@ -26,7 +26,7 @@ internal sealed record Setting(
 
     public string Variable => $"KVORUM_{Name.Replace('-', '_').ToUpperInvariant()}";
 
-    public string Clean(string text) => IsVerbatim ? text : TypedText.Clean(text);
+    public string Clean(string text) => IsVerbatim ? text : UserInputText.Clean(text);
 }
 
 /// <summary>All settings of 'serve', in the order of --help.</summary>

@@ -16,10 +16,10 @@ internal static class SettingText
     public static string NotEmpty(string text, string what) =>
         string.IsNullOrWhiteSpace(text) ? throw new FormatException($"{what}, not empty") : text;
 
-    public static string File(string text) => Path.GetFullPath(TypedPath.Resolve(NotEmpty(text, "a file")));
+    public static string File(string text) => Path.GetFullPath(UserInputPath.Resolve(NotEmpty(text, "a file")));
 
     public static string DataDirectory(string text) =>
-        TypedPath.Resolve(NotEmpty(text, "a directory"), DataPathCheck.HoldsNode);
+        UserInputPath.Resolve(NotEmpty(text, "a directory"), DataPathCheck.HoldsNode);
 
     public static string Name(string text) =>
         MemberName.IsValid(text) ? text : throw new FormatException(MemberName.Expected);
@@ -40,7 +40,7 @@ internal static class SettingText
     public static IReadOnlyList<Uri> Endpoints(string text, bool usesTls)
     {
         var parts = Split(text, "a comma-separated list of endpoints such as 127.0.0.1:2379");
-        return [.. parts.Select(part => Url(TypedText.WithScheme(part, usesTls)))];
+        return [.. parts.Select(part => Url(UserInputText.WithScheme(part, usesTls)))];
     }
 
     /// <summary>Quotes a value for a message, hiding a URL's user information, which may contain a password.</summary>
@@ -48,7 +48,7 @@ internal static class SettingText
     {
         var begin = text.IndexOf("://", StringComparison.Ordinal);
         var end = text.LastIndexOf('@');
-        return TypedText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
+        return UserInputText.Quote(begin >= 0 && end > begin ? $"{text[..(begin + 3)]}…{text[end..]}" : text);
     }
 
     /// <summary>Validates a mirror URL, and returns it unchanged for the server to parse.</summary>
@@ -72,7 +72,7 @@ internal static class SettingText
             }
 
             var member = new ClusterMember(
-                Name(TypedText.Clean(part[..equals])), OwnUrl(TypedText.Clean(part[(equals + 1)..])));
+                Name(UserInputText.Clean(part[..equals])), OwnUrl(UserInputText.Clean(part[(equals + 1)..])));
             if (members.Any(other => other.Name == member.Name))
             {
                 throw new FormatException($"each name once ('{member.Name}' appears twice)");
@@ -125,7 +125,7 @@ internal static class SettingText
 
     private static string[] Split(string text, string expected)
     {
-        var parts = TypedText.Clean(text).TrimEnd(',').Split(',').Select(TypedText.Clean).ToArray();
+        var parts = UserInputText.Clean(text).TrimEnd(',').Split(',').Select(UserInputText.Clean).ToArray();
         if (parts.Length > ListMax)
         {
             throw new FormatException($"at most {ListMax} items");

@@ -29,7 +29,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         }
         catch (Exception e) when (e is FormatException or InvalidOperationException) // The latter: a lone surrogate.
         {
-            errors.Add($"--config-file: {e.Message} (file {TypedText.Quote(path)})");
+            errors.Add($"--config-file: {e.Message} (file {UserInputText.Quote(path)})");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -128,17 +128,17 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     }
 
     private void ReadSettings(
-        IEnumerable<(string Key, SettingsNode Value)> entries, string place, Dictionary<string, GivenSetting> given)
+        IEnumerable<(string Key, SettingsNode Value)> entries, string location, Dictionary<string, GivenSetting> given)
     {
         var seen = new HashSet<string>(StringComparer.Ordinal);
         foreach (var (key, value) in entries.SelectMany(Flatten))
         {
             if (!seen.Add(NameOf(key)))
             {
-                Report($"expected each key once, found '{key}' twice in {place}", "the last one counts");
+                Report($"expected each key once, found '{key}' twice in {location}", "the last one counts");
             }
 
-            Add(key, value, place, given);
+            Add(key, value, location, given);
         }
     }
 
@@ -153,13 +153,13 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         string Folded(string text) => isOfEtcd ? text.ToLowerInvariant() : text;
     }
 
-    private void Add(string key, SettingsNode value, string place, Dictionary<string, GivenSetting> given)
+    private void Add(string key, SettingsNode value, string location, Dictionary<string, GivenSetting> given)
     {
         var name = NameOf(key);
         if (IsSection(name))
         {
             // An invalid section is always an error, because it may be meant to restrict access.
-            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {place} has an unsupported value"]);
+            errors.AddRange(value.IsEmpty ? [] : [$"--config-file: '{key}' in {location} has an unsupported value"]);
         }
         else if (EtcdFlagTable.KeyOf(name) is not { } setting || setting == ServeSettingsTable.ConfigFile
             || (isOfEtcd && EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete))
@@ -169,13 +169,13 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
                 ? $"did you mean '{meant}'? "
                 : "";
             Report(
-                $"expected {expected}, found '{key}' in {place}; {hint}'kvorum serve --help' lists them",
+                $"expected {expected}, found '{key}' in {location}; {hint}'kvorum serve --help' lists them",
                 "it is ignored");
         }
         else if (!value.IsEmpty)
         {
             var text = value.Joined ?? throw new FormatException($"expected {ExpectedValue} for '{key}'");
-            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, SettingOrigin.File, place)
+            given[setting] = new(EtcdFlagTable.IsSwitch(name) ? SwitchOf(text) : text, SettingOrigin.File, location)
             {
                 IsFromEtcdFile = isOfEtcd,
             };

@@ -74,7 +74,7 @@ internal sealed class SystemdNotifier(string? socketPath, ILogger log)
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {
-            log.NotifyFailed(TypedText.Quote(socketPath), e.Message);
+            log.NotifyFailed(UserInputText.Quote(socketPath), e.Message);
         }
     }
 }

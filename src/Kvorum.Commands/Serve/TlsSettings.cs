@@ -85,7 +85,7 @@ internal static partial class TlsSettings
         return GoSuite().IsMatch(name) && Enum.TryParse<TlsCipherSuite>(name, out var suite)
             ? suite
             : throw new FormatException(
-                $"names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 ({TypedText.Quote(text)} is unknown)");
+                $"names such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 ({UserInputText.Quote(text)} is unknown)");
     }
 
     /// <summary>Matches the cipher suite families that Go implements, all of which encrypt and authenticate.</summary>

@@ -64,7 +64,7 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
 
         (string Name, string? Path) File(string setting) => (Find(setting)?.Name ?? setting, Find(setting)?.Text);
 
-        string? Value(string name) => TypedText.Clean(environment(name) ?? "") is [_, ..] text ? text : null;
+        string? Value(string name) => UserInputText.Clean(environment(name) ?? "") is [_, ..] text ? text : null;
 
         (string Name, string Text)? Find(string setting) =>
             Value(ForTraces + setting) is { } specific ? (ForTraces + setting, specific)
@@ -78,7 +78,7 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
     private static (string Name, string Text) WithScheme((string Name, string Text) endpoint, string? insecure) =>
         insecure is null
             ? endpoint
-            : (endpoint.Name, TypedText.WithScheme(endpoint.Text, !(bool.TryParse(insecure, out var on) && on)));
+            : (endpoint.Name, UserInputText.WithScheme(endpoint.Text, !(bool.TryParse(insecure, out var on) && on)));
 
     private static bool IsGzip((string Name, string Text) variable) => variable.Text.ToLowerInvariant() switch
     {
@@ -126,5 +126,5 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
     }
 
     private static FormatException Wrong((string Name, string Text) variable, string expected) =>
-        new($"{variable.Name}: expected {expected}, found {TypedText.Quote(variable.Text)}.");
+        new($"{variable.Name}: expected {expected}, found {UserInputText.Quote(variable.Text)}.");
 }

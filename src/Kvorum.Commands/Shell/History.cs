@@ -22,7 +22,7 @@ internal sealed class History
     /// <summary>
     /// The default path, according to the XDG base directory specification; null if there is no home directory.
     /// </summary>
-    public static string? UsualPath()
+    public static string? DefaultPath()
     {
         var state = Environment.GetEnvironmentVariable("XDG_STATE_HOME");
         var home = Environment.GetFolderPath(Environment.SpecialFolder.UserProfile);

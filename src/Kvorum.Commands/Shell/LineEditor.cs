@@ -12,7 +12,7 @@ internal enum LineAction
     Entered = 1,
 
     /// <summary>Ctrl-C: the line is discarded.</summary>
-    GivenUp = 2,
+    Cancelled = 2,
 
     /// <summary>Ctrl-D on an empty line: end of input.</summary>
     Ended = 3,
@@ -39,7 +39,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
     private int _tooLongEntry = -1;
     private string _draft = "";
     private string _cut = "";
-    private string? _sought;
+    private string? _searchText;
     private bool _wasTab;
 
     public string Text { get; private set; } = "";
@@ -51,7 +51,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
     public bool IsTooLong => _tooLongEntry == _entry;
 
     /// <summary>The text of the Ctrl-R history search; null if no search is active.</summary>
-    public string? Sought => _sought;
+    public string? SearchText => _searchText;
 
     public LineAction Press(ConsoleKeyInfo key)
     {
@@ -59,12 +59,12 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         var isAlt = (key.Modifiers & ConsoleModifiers.Alt) != 0;
         var wasTab = _wasTab;
         _wasTab = false;
-        if (_sought is not null && Search(key, isControl))
+        if (_searchText is not null && Search(key, isControl))
         {
             return LineAction.Edited;
         }
 
-        _sought = null;
+        _searchText = null;
         switch (key.Key)
         {
             case ConsoleKey.Enter:
@@ -75,7 +75,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
                 IsListAsked = wasTab;
                 return LineAction.CompletionAsked;
             case ConsoleKey.C when isControl && !isAlt:
-                return LineAction.GivenUp;
+                return LineAction.Cancelled;
             case ConsoleKey.D when isControl && !isAlt && Text.Length == 0:
                 return LineAction.Ended;
             case ConsoleKey.L when isControl && !isAlt:
@@ -212,7 +212,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
                 Recall(_entry + 1);
                 break;
             case ConsoleKey.R:
-                _sought = "";
+                _searchText = "";
                 break;
             default:
                 break; // Ignore other control keys, so that they do not end up in a value.
@@ -263,41 +263,41 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
     /// <returns>Whether the search consumed the key.</returns>
     private bool Search(ConsoleKeyInfo key, bool isControl)
     {
-        var sought = _sought ?? "";
+        var searchText = _searchText ?? "";
         if (isControl && key.Key is ConsoleKey.G or ConsoleKey.C)
         {
             Recall(history.Count);
-            _sought = null;
+            _searchText = null;
             return true;
         }
 
         if (isControl && key.Key is ConsoleKey.R)
         {
-            Find(sought, _entry - 1);
+            Find(searchText, _entry - 1);
             return true;
         }
 
-        if (key.Key is ConsoleKey.Backspace && sought.Length > 0)
+        if (key.Key is ConsoleKey.Backspace && searchText.Length > 0)
         {
-            Find(sought[..^1], history.Count - 1);
+            Find(searchText[..^1], history.Count - 1);
             return true;
         }
 
         if (!isControl && !char.IsControl(key.KeyChar))
         {
-            Find(sought + key.KeyChar, Math.Min(_entry, history.Count - 1));
+            Find(searchText + key.KeyChar, Math.Min(_entry, history.Count - 1));
             return true;
         }
 
         return false;
     }
 
-    private void Find(string sought, int newest)
+    private void Find(string searchText, int newest)
     {
-        _sought = sought;
-        for (var entry = newest; entry >= 0 && sought.Length > 0; entry--)
+        _searchText = searchText;
+        for (var entry = newest; entry >= 0 && searchText.Length > 0; entry--)
         {
-            if (history[entry].Contains(sought, StringComparison.OrdinalIgnoreCase))
+            if (history[entry].Contains(searchText, StringComparison.OrdinalIgnoreCase))
             {
                 Recall(entry);
                 return;

@@ -19,7 +19,9 @@ internal static class ShellArguments
             CheckOptions(root, verb, words, warn);
         }
 
-        return verb.Misfit(words.Count) is { } misfit ? throw new UsageException(misfit) : ([.. words], option);
+        return verb.ArgumentCountError(words.Count) is { } misfit
+            ? throw new UsageException(misfit)
+            : ([.. words], option);
     }
 
     /// <summary>A "--" that is needed as an argument remains one.</summary>
@@ -41,8 +43,8 @@ internal static class ShellArguments
         foreach (var (index, word) in words.Index().Where(entry => !entry.Item.IsQuoted))
         {
             var argument = verb.Arguments.Split(' ').ElementAtOrDefault(index)?.Trim('[', ']');
-            var place = words.Count > verb.ArgumentsMax ? WordPlace.Name : OptionTypos.PlaceOf(verb.Name, argument);
-            if (check.Refuses(word.Text, place))
+            var role = words.Count > verb.ArgumentsMax ? ArgumentRole.Name : OptionTypos.RoleOf(verb.Name, argument);
+            if (check.Refuses(word.Text, role))
             {
                 var name = OptionTypos.NameOf(word.Text);
                 var problem = own.Contains(name) ? $"Incorrect use of {name}." : check.Explain(word.Text);

@@ -30,8 +30,8 @@ internal static class ShellCommand
                 return await run.RunAllAsync(script, cancel).ConfigureAwait(false);
             }
 
-            var history = History.Open(parsed.GetValue(noHistory) ? null : History.UsualPath());
-            return await run.TalkAsync(history, cancel).ConfigureAwait(false);
+            var history = History.Open(parsed.GetValue(noHistory) ? null : History.DefaultPath());
+            return await run.RunInteractiveAsync(history, cancel).ConfigureAwait(false);
         });
         return command;
     }

@@ -19,15 +19,15 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
         && Environment.GetEnvironmentVariable("TERM") is not "dumb";
 
     /// <summary>Prompts for lines until the user quits. An error is printed and does not end the loop.</summary>
-    public async Task<int> TalkAsync(History history, CancellationToken cancel)
+    public async Task<int> RunInteractiveAsync(History history, CancellationToken cancel)
     {
         await GreetAsync(cancel).ConfigureAwait(false);
         var input = new TerminalInput(history, Names);
         while (!_session.IsOver && input.Read(Prompt) is { } line)
         {
-            var wasWell = history.Problem is null;
+            var hadNoProblem = history.Problem is null;
             history.Add(line);
-            if (wasWell && history.Problem is { } problem)
+            if (hadNoProblem && history.Problem is { } problem)
             {
                 await Console.Error.WriteLineAsync(problem).ConfigureAwait(false);
             }
@@ -89,15 +89,15 @@ internal sealed class ShellRun(ShellCluster cluster, ShellLocks locks, Command r
     /// <summary>
     /// Returns the candidates for Tab completion. There are none if the cluster does not respond in time.
     /// </summary>
-    private IEnumerable<string> NamesOf(ShellCompletion place) => place.Kind switch
+    private IEnumerable<string> NamesOf(ShellCompletion completion) => completion.Kind switch
     {
         WordKind.Command => ShellVerb.All.Select(verb => verb.Name),
         WordKind.Node => [.. cluster.View.Answered.Select(node => node.Name), "all"],
-        WordKind.Key => KeysAsync(place.Begun).GetAwaiter().GetResult(),
+        WordKind.Key => KeysAsync(completion.Prefix).GetAwaiter().GetResult(),
         _ => [],
     };
 
-    private IReadOnlyList<string> Names(ShellCompletion place) => [.. NamesOf(place)];
+    private IReadOnlyList<string> Names(ShellCompletion completion) => [.. NamesOf(completion)];
 
     /// <summary>
     /// Lists the first keys with a prefix. If there are more, it adds the last key, so that the common prefix of the

@@ -13,7 +13,7 @@ namespace Kvorum.Commands.Shell;
 /// <summary>Executes the shell's commands.</summary>
 internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Command root)
 {
-    private const int DumpKeysUsual = 1_000;
+    private const int DumpKeysDefault = 1_000;
     private const int DumpKeysMax = 100_000;
     private const int DumpCellsMax = 48;
     private const int EchoCellsMax = 200;
@@ -132,8 +132,8 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private async Task<int> AppendAsync(string key, string value, CancellationToken cancel)
     {
         var call = AppendCommand.CallOf(KeyCalls.Required(key), Encoding.UTF8.GetBytes(value));
-        var answer = await cluster.CallAsync(link => link.SendAsync(call, cancel), cancel).ConfigureAwait(false);
-        KeyCalls.Demand(answer);
+        var response = await cluster.CallAsync(link => link.SendAsync(call, cancel), cancel).ConfigureAwait(false);
+        KeyCalls.EnsureSuccess(response);
         return Say($"Value {Brief(value)} appended to {Shown(key)} successfully");
     }
 
@@ -148,7 +148,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     private async Task<int> DumpAsync(string prefix, string? count, CancellationToken cancel)
     {
         var limit = count is null
-            ? DumpKeysUsual
+            ? DumpKeysDefault
             : OptionText.Read("--limit", count, text => Amount.Count(text, 1, DumpKeysMax));
         var view = await cluster.FindAsync(cancel).ConfigureAwait(false);
         var list = new ListOptions { Limit = limit, SkipsCount = true, Consistency = ReadConsistency.Local };
@@ -218,20 +218,20 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
             return Fail(ExitCode.Unavailable, "No node responded.");
         }
 
-        var isStanding = false;
+        var isEstablished = false;
         var changes = cluster.All().Watch(KeyRange.Prefix(prefix), new WatchOptions { TellsProgress = true });
         try
         {
-            await foreach (var told in changes.WithCancellation(cancel).ConfigureAwait(false))
+            await foreach (var batch in changes.WithCancellation(cancel).ConfigureAwait(false))
             {
-                if (!isStanding)
+                if (!isEstablished)
                 {
-                    isStanding = true;
+                    isEstablished = true;
                     var what = prefix.Length > 0 ? $"keys that begin with {Shown(prefix)}" : "all keys";
-                    Say($"Watching {what} after revision {told.Revision}. Ctrl-C ends it.");
+                    Say($"Watching {what} after revision {batch.Revision}. Ctrl-C ends it.");
                 }
 
-                foreach (var change in told.Changes)
+                foreach (var change in batch.Changes)
                 {
                     Say(change.IsDelete
                         ? $"{Shown(change.Key)} deleted (revision {change.Revision})"
@@ -284,7 +284,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
         foreach (var verb in ShellVerb.All)
         {
             var also = verb.Aliases.Count > 0 ? $" (also: {string.Join(", ", verb.Aliases)})" : "";
-            table.AddRow(new Text(verb.Usage), new Text(verb.Does + also));
+            table.AddRow(new Text(verb.Usage), new Text(verb.Description + also));
         }
 
         Terminal.Output().Write(table);

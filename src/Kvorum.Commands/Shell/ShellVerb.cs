@@ -13,7 +13,7 @@ internal enum WordKind
 /// <param name="Arguments">The arguments as 'help' shows them.</param>
 /// <param name="ArgumentsMin">The minimum number of arguments.</param>
 /// <param name="ArgumentsMax">The maximum number of arguments.</param>
-internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin, int ArgumentsMax, string Does)
+internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin, int ArgumentsMax, string Description)
 {
     private static readonly ShellVerb[] Verbs =
     [
@@ -160,7 +160,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
     }
 
     /// <summary>Returns the error message for a wrong number of arguments; null if the number is valid.</summary>
-    public string? Misfit(int count)
+    public string? ArgumentCountError(int count)
     {
         if (count >= ArgumentsMin && count <= ArgumentsMax)
         {
@@ -178,7 +178,8 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
     public string Explanation()
     {
         string[] also = Aliases.Count > 0 ? [$"Also: {string.Join(", ", Aliases)}"] : [];
-        string[] lines = [$"{Usage}: {Does}.", .. Notes, .. also, "Examples:", .. Examples.Select(line => $"  {line}")];
+        string[] lines =
+            [$"{Usage}: {Description}.", .. Notes, .. also, "Examples:", .. Examples.Select(line => $"  {line}")];
         return string.Join(Environment.NewLine, lines);
     }
 }

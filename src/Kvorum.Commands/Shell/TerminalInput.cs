@@ -11,9 +11,9 @@ internal sealed class TerminalInput(
     private const char EndOfInput = '\u0004';
 
     /// <summary>Enables bracketed paste, so that a pasted Tab is inserted and does not start completion.</summary>
-    private const string TellPastes = "\u001b[?2004h";
+    private const string EnableBracketedPaste = "\u001b[?2004h";
 
-    private const string TellPastesNoMore = "\u001b[?2004l";
+    private const string DisableBracketedPaste = "\u001b[?2004l";
     private const string PasteBegins = "200~";
     private const string PasteEnds = "201~";
 
@@ -43,7 +43,7 @@ internal sealed class TerminalInput(
     {
         var editor = new LineEditor(history.Lines);
         Console.TreatControlCAsInput = true;
-        Console.Write(TellPastes);
+        Console.Write(EnableBracketedPaste);
         try
         {
             while (true)
@@ -80,7 +80,7 @@ internal sealed class TerminalInput(
                     case LineAction.Entered:
                         editor = new LineEditor(history.Lines);
                         break;
-                    case LineAction.GivenUp:
+                    case LineAction.Cancelled:
                         Leave(prompt, editor);
                         editor = new LineEditor(history.Lines);
                         break;
@@ -100,7 +100,7 @@ internal sealed class TerminalInput(
         }
         finally
         {
-            Console.Write(TellPastesNoMore);
+            Console.Write(DisableBracketedPaste);
             Console.TreatControlCAsInput = false; // While a command runs, Ctrl-C ends it.
         }
     }
@@ -124,11 +124,11 @@ internal sealed class TerminalInput(
 
     private void Complete(string prompt, LineEditor editor)
     {
-        var place = ShellCompletion.At(editor.Text[..editor.Cursor]);
-        var candidates = place.Candidates(complete(place));
+        var completion = ShellCompletion.At(editor.Text[..editor.Cursor]);
+        var candidates = completion.Candidates(complete(completion));
         if (!editor.IsListAsked || candidates.Count < 2)
         {
-            editor.Complete(place.Start, candidates);
+            editor.Complete(completion.Start, candidates);
             return;
         }
 
@@ -149,7 +149,7 @@ internal sealed class TerminalInput(
 
     private void Draw(string prompt, LineEditor editor, int cursor)
     {
-        var shown = editor.Sought is { } sought ? $"(search '{sought}') " : prompt;
+        var shown = editor.SearchText is { } sought ? $"(search '{sought}') " : prompt;
         Console.Write(_view.Draw(shown, editor.Text, cursor, Columns, Rows));
     }
 

@@ -27,7 +27,7 @@ internal sealed record JsonValue(
         }
         catch (InvalidOperationException) // Invalid Unicode, such as an unpaired surrogate escape.
         {
-            throw Wrong(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
+            throw SyntaxError(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
         }
         catch (JsonException e)
         {
@@ -38,7 +38,7 @@ internal sealed record JsonValue(
             }
 
             var offset = json.Length - lines.Length + (int)(e.BytePositionInLine ?? 0);
-            throw Wrong(json, offset, "JSON", Sentence(e.Message));
+            throw SyntaxError(json, offset, "JSON", Sentence(e.Message));
         }
     }
 
@@ -51,7 +51,7 @@ internal sealed record JsonValue(
         var list = string.Join(", ", names);
         if (Kind is not JsonTokenType.StartObject)
         {
-            throw Wrong($"an object with {list}");
+            throw SyntaxError($"an object with {list}");
         }
 
         var seen = new HashSet<string>(StringComparer.Ordinal);
@@ -59,29 +59,29 @@ internal sealed record JsonValue(
         {
             if (!names.Contains(name) || !seen.Add(name))
             {
-                throw Wrong(Json, value.Offset, $"{list}, each once", $"'{name}'");
+                throw SyntaxError(Json, value.Offset, $"{list}, each once", $"'{name}'");
             }
         }
 
         return this;
     }
 
-    public JsonValue Required(string name) => Find(name) ?? throw Wrong($"an object with '{name}'");
+    public JsonValue Required(string name) => Find(name) ?? throw SyntaxError($"an object with '{name}'");
 
-    public string ToText() => Kind is JsonTokenType.String ? Text : throw Wrong("a string");
+    public string ToText() => Kind is JsonTokenType.String ? Text : throw SyntaxError("a string");
 
     public bool ToBoolean() => Kind switch
     {
         JsonTokenType.True => true,
         JsonTokenType.False => false,
-        _ => throw Wrong("true or false"),
+        _ => throw SyntaxError("true or false"),
     };
 
     public long ToNumber(long min) =>
         Kind is JsonTokenType.Number
             && long.TryParse(Text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min
             ? number
-            : throw Wrong($"a whole number of {min} or more");
+            : throw SyntaxError($"a whole number of {min} or more");
 
     /// <summary>Decodes a string, or <c>{"base64": "…"}</c> for binary data.</summary>
     public byte[] ToBytes()
@@ -93,7 +93,7 @@ internal sealed record JsonValue(
 
         if (Kind is not JsonTokenType.StartObject)
         {
-            throw Wrong("""a string or {"base64": "…"}""");
+            throw SyntaxError("""a string or {"base64": "…"}""");
         }
 
         var base64 = WithOnly("base64").Required("base64");
@@ -103,11 +103,11 @@ internal sealed record JsonValue(
         }
         catch (FormatException)
         {
-            throw base64.Wrong("base64");
+            throw base64.SyntaxError("base64");
         }
     }
 
-    public UsageException Wrong(string expected) => Wrong(Json, Offset, expected, Kind switch
+    public UsageException SyntaxError(string expected) => SyntaxError(Json, Offset, expected, Kind switch
     {
         JsonTokenType.StartObject => "an object",
         JsonTokenType.StartArray => "an array",
@@ -115,8 +115,8 @@ internal sealed record JsonValue(
         _ => Text,
     });
 
-    private static UsageException Wrong(byte[] json, int offset, string expected, string found) =>
-        TxnPlace.Wrong(Encoding.UTF8.GetString(json.AsSpan(0, offset)), expected, found);
+    private static UsageException SyntaxError(byte[] json, int offset, string expected, string found) =>
+        TxnSyntax.SyntaxError(Encoding.UTF8.GetString(json.AsSpan(0, offset)), expected, found);
 
     private static JsonValue Read(byte[] json, ref Utf8JsonReader reader)
     {

@@ -72,9 +72,9 @@ internal static class TxnCommand
                 break;
             case OutputFormat.Simple:
                 Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{verdict}, {result.Revision}"));
-                foreach (var (step, answer) in done)
+                foreach (var (step, response) in done)
                 {
-                    foreach (var cells in CellsOf(step, answer, ByteText.Shown))
+                    foreach (var cells in CellsOf(step, response, ByteText.Shown))
                     {
                         Console.WriteLine(string.Join(", ", cells));
                     }
@@ -84,9 +84,9 @@ internal static class TxnCommand
             default:
                 Console.WriteLine(verdict);
                 var table = Terminal.Table("STEP", "KEY", "RESULT");
-                foreach (var (step, answer) in done)
+                foreach (var (step, response) in done)
                 {
-                    foreach (var cells in CellsOf(step, answer, ByteText.Short))
+                    foreach (var cells in CellsOf(step, response, ByteText.Short))
                     {
                         table.AddRow(cells.Select(cell => new Text(cell)));
                     }
@@ -97,14 +97,14 @@ internal static class TxnCommand
         }
     }
 
-    private static IEnumerable<string[]> CellsOf(TxnStep step, StepResult answer, Func<Bytes, string> shown) =>
+    private static IEnumerable<string[]> CellsOf(TxnStep step, StepResult response, Func<Bytes, string> shown) =>
         step.Kind switch
         {
             TxnStepKind.Put => [[step.Name, shown(step.Key), "OK"]],
             TxnStepKind.Delete =>
-                [[step.Name, shown(step.Key), answer.DeletedCount.ToString(CultureInfo.InvariantCulture)]],
-            _ when answer.Items.Count == 0 => [[step.Name, shown(step.Key), "-"]],
-            _ => answer.Items.Select(item => (string[])[step.Name, shown(item.Key), shown(item.Value)]),
+                [[step.Name, shown(step.Key), response.DeletedCount.ToString(CultureInfo.InvariantCulture)]],
+            _ when response.Items.Count == 0 => [[step.Name, shown(step.Key), "-"]],
+            _ => response.Items.Select(item => (string[])[step.Name, shown(item.Key), shown(item.Value)]),
         };
 
     private static string Json(TransactionResult result, (TxnStep Step, StepResult Answer)[] done) =>

@@ -21,7 +21,7 @@ internal static class TxnJson
     {
         null => [],
         { Kind: JsonTokenType.StartArray } list => [.. list.Items.Select(read)],
-        var other => throw other.Wrong($"an array for '{name}'"),
+        var other => throw other.SyntaxError($"an array for '{name}'"),
     };
 
     private static Condition ReadCondition(JsonValue condition)
@@ -31,7 +31,7 @@ internal static class TxnJson
         var target = condition.Required("target");
         var value = condition.Required("value");
         var sign = condition.Required("operator");
-        var how = TxnPlace.ComparisonOf(sign.ToText()) ?? throw sign.Wrong("=, !=, > or <");
+        var how = TxnSyntax.ComparisonOf(sign.ToText()) ?? throw sign.SyntaxError("=, !=, > or <");
         return target.ToText() switch
         {
             "createRevision" => Condition.CreateRevision(key, value.ToNumber(0), how),
@@ -39,7 +39,7 @@ internal static class TxnJson
             "version" => Condition.Version(key, value.ToNumber(0), how),
             "value" => Condition.Value(key, value.ToBytes(), how),
             "lease" => Condition.Lease(key, LeaseOf(value), how),
-            _ => throw target.Wrong("createRevision, modRevision, version, value or lease"),
+            _ => throw target.SyntaxError("createRevision, modRevision, version, value or lease"),
         };
     }
 
@@ -48,7 +48,7 @@ internal static class TxnJson
         step.WithOnly("put", "get", "delete");
         if (step.Members is not [var (name, what)])
         {
-            throw step.Wrong("an object with one of put, get, delete");
+            throw step.SyntaxError("an object with one of put, get, delete");
         }
 
         if (name == "put")
@@ -66,7 +66,7 @@ internal static class TxnJson
         var prefix = what.Find("prefix");
         if (key is null == prefix is null)
         {
-            throw what.Wrong("either 'key' or 'prefix'");
+            throw what.SyntaxError("either 'key' or 'prefix'");
         }
 
         return new TxnStep(
@@ -80,10 +80,10 @@ internal static class TxnJson
     }
 
     private static byte[] KeyOf(JsonValue key) =>
-        key.ToBytes() is { Length: > 0 } bytes ? bytes : throw key.Wrong("a key of at least one byte");
+        key.ToBytes() is { Length: > 0 } bytes ? bytes : throw key.SyntaxError("a key of at least one byte");
 
     private static long LeaseOf(JsonValue lease) =>
         lease.ToText() == "0" ? 0
         : LeaseText.TryParse(lease.Text, out var id) ? id
-        : throw lease.Wrong("a hexadecimal lease id");
+        : throw lease.SyntaxError("a hexadecimal lease id");
 }

@@ -29,7 +29,7 @@ internal sealed class TxnText
         while (!reader.IsAtEnd)
         {
             reader.ReadPart<TxnStep>(
-                () => throw reader.Wrong("the end of input after the failure operations", reader.Rest()));
+                () => throw reader.SyntaxError("the end of input after the failure operations", reader.Rest()));
         }
 
         return plan;
@@ -45,7 +45,7 @@ internal sealed class TxnText
             {
                 items.Add(read());
                 SkipSpaces();
-                Demand(IsAtLineEnd, "the end of the line");
+                Expect(IsAtLineEnd, "the end of the line");
                 SkipLineEnd();
                 continue;
             }
@@ -72,13 +72,13 @@ internal sealed class TxnText
         var target = _text[start.._at];
         if (IsAtEnd || _text[_at] != '(')
         {
-            throw Wrong(
+            throw SyntaxError(
                 "a condition such as mod(\"key\") = \"0\"", Rest(start), start, "; a blank line ends the conditions");
         }
 
         _at++;
         var key = ReadWord(end: ')');
-        Demand(!IsAtEnd && _text[_at] == ')' && key.Length > 0, "a key and )");
+        Expect(!IsAtEnd && _text[_at] == ')' && key.Length > 0, "a key and )");
         _at++;
         SkipSpaces();
         var operatorStart = _at;
@@ -87,11 +87,11 @@ internal sealed class TxnText
             _at++;
         }
 
-        var how = TxnPlace.ComparisonOf(_text[operatorStart.._at])
-            ?? throw Wrong("=, !=, < or >", Rest(operatorStart), operatorStart);
+        var how = TxnSyntax.ComparisonOf(_text[operatorStart.._at])
+            ?? throw SyntaxError("=, !=, < or >", Rest(operatorStart), operatorStart);
         SkipSpaces();
         var valueStart = _at;
-        Demand(!IsAtLineEnd, "a value to compare with");
+        Expect(!IsAtLineEnd, "a value to compare with");
         var value = ReadWord();
         return target switch
         {
@@ -100,7 +100,7 @@ internal sealed class TxnText
             "ver" or "version" => Condition.Version(key, Number(), how),
             "val" or "value" => Condition.Value(key, value, how),
             "lease" => Condition.Lease(key, LeaseOf(value, valueStart), how),
-            _ => throw Wrong("create, mod, version, value or lease", $"'{target}'", start),
+            _ => throw SyntaxError("create, mod, version, value or lease", $"'{target}'", start),
         };
 
         long Number() => NumberOf(value, 0, valueStart);
@@ -137,12 +137,13 @@ internal sealed class TxnText
             "put" => (TxnStepKind.Put, 2),
             "get" => (TxnStepKind.Get, 1),
             "del" => (TxnStepKind.Delete, 1),
-            _ => throw Wrong(
+            _ => throw SyntaxError(
                 "put KEY VALUE, get KEY or del KEY", $"'{name}'", start, "; a blank line ends the operations"),
         };
         if (words.Count != count || (words[0].IsEmpty && !step.IsPrefix))
         {
-            throw Wrong(count == 2 ? "put KEY VALUE" : $"{name} KEY", $"{words.Count} arguments after '{name}'", start);
+            throw SyntaxError(
+                count == 2 ? "put KEY VALUE" : $"{name} KEY", $"{words.Count} arguments after '{name}'", start);
         }
 
         return step with { Kind = kind, Key = words[0], Value = count == 2 ? words[1] : default };
@@ -158,7 +159,7 @@ internal sealed class TxnText
             ("get" or "del", "--prefix") when equals < 0 => step with { IsPrefix = true },
             ("get", "--keys-only") when equals < 0 => step with { IsKeysOnly = true },
             ("get", "--limit") => step with { Limit = NumberOf(value, 1, start) },
-            _ => throw Wrong(
+            _ => throw SyntaxError(
                 "--lease=ID for put, --prefix, --limit=N and --keys-only for get, --prefix for del",
                 $"'{flag}'", start),
         };
@@ -190,7 +191,7 @@ internal sealed class TxnText
 
             if (IsAtLineEnd)
             {
-                throw Wrong($"a closing {quote}", "none", start);
+                throw SyntaxError($"a closing {quote}", "none", start);
             }
 
             _at++;
@@ -233,7 +234,7 @@ internal sealed class TxnText
                 word.Write(Encoding.UTF8.GetBytes($"{(Rune.IsValid(code) ? new Rune(code) : Rune.ReplacementChar)}"));
                 break;
             default:
-                throw Wrong(@"\n, \r, \t, \\, \"", \xNN or \uNNNN", Rest(start), start);
+                throw SyntaxError(@"\n, \r, \t, \\, \"", \xNN or \uNNNN", Rest(start), start);
         }
     }
 
@@ -243,7 +244,7 @@ internal sealed class TxnText
         if (text.Length < digits
             || !int.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number))
         {
-            throw Wrong($"{digits} hexadecimal digits", Rest(start), start);
+            throw SyntaxError($"{digits} hexadecimal digits", Rest(start), start);
         }
 
         _at += digits;
@@ -255,13 +256,13 @@ internal sealed class TxnText
     private long NumberOf(string value, long min, int start) =>
         long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min
             ? number
-            : throw Wrong($"a whole number of {min} or more", $"'{value}'", start);
+            : throw SyntaxError($"a whole number of {min} or more", $"'{value}'", start);
 
     private long LeaseOf(Bytes value, int start) => LeaseOf(value.ToString(), start);
 
     private long LeaseOf(string value, int start) => value == "0" ? 0 : LeaseText.TryParse(value, out var id)
         ? id
-        : throw Wrong("a hexadecimal lease id", $"'{value}'", start);
+        : throw SyntaxError("a hexadecimal lease id", $"'{value}'", start);
 
     private void SkipSpaces()
     {
@@ -296,14 +297,14 @@ internal sealed class TxnText
             : $"'{rest}'";
     }
 
-    private void Demand(bool condition, string expected, int? start = null)
+    private void Expect(bool condition, string expected, int? start = null)
     {
         if (!condition)
         {
-            throw Wrong(expected, Rest(start), start);
+            throw SyntaxError(expected, Rest(start), start);
         }
     }
 
-    private UsageException Wrong(string expected, string found, int? start = null, string hint = "") =>
-        TxnPlace.Wrong(_text.AsSpan(0, start ?? _at), expected, found, hint);
+    private UsageException SyntaxError(string expected, string found, int? start = null, string hint = "") =>
+        TxnSyntax.SyntaxError(_text.AsSpan(0, start ?? _at), expected, found, hint);
 }

@@ -25,7 +25,7 @@ internal sealed partial class ItemOrder
     /// Returns an item's position. etcd's queue orders by modification revision; everything else, including locks,
     /// orders by creation.
     /// </summary>
-    public static ListPosition PlaceOf(KeyValue item) =>
+    public static ListPosition ListPositionOf(KeyValue item) =>
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
     /// <summary>Returns an item's index among those created in one revision; 0 for other keys.</summary>
@@ -58,7 +58,7 @@ internal sealed partial class ItemOrder
         }
 
         // Ordinary ids look like the keys of etcd's queue, so there only a missing item displaces others.
-        items.Add((PlaceOf(then), now is null ? null : PlaceOf(IsOfEtcd(then.Key) ? then : now)));
+        items.Add((ListPositionOf(then), now is null ? null : ListPositionOf(IsOfEtcd(then.Key) ? then : now)));
     }
 
     /// <summary>Finds each collection's first displaced item. Call it after the last <see cref="Add"/>.</summary>
@@ -80,7 +80,7 @@ internal sealed partial class ItemOrder
     }
 
     public bool IsDisplaced(KeyValue then, KeyValue now) => CollectionOf(then, now) is { } collection
-        && _firstDisplaced.TryGetValue(collection, out var first) && PlaceOf(then) >= first;
+        && _firstDisplaced.TryGetValue(collection, out var first) && ListPositionOf(then) >= first;
 
     /// <returns>
     /// The prefix of the item's collection; null for other keys. Keys with a lease, such as the markers of taken items,

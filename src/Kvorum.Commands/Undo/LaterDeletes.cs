@@ -43,7 +43,7 @@ internal sealed class LaterDeletes : IAsyncDisposable
             _next ??= _batches.MoveNextAsync().AsTask();
             if (!_next.IsCompleted)
             {
-                await _watcher.AskProgressAsync().ConfigureAwait(false);
+                await _watcher.RequestProgressAsync().ConfigureAwait(false);
             }
 
             try

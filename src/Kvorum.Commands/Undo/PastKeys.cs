@@ -24,7 +24,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     /// <returns>The keys or, if no node knows the revision at that time, the nearest dated revision, if any.</returns>
     /// <remarks>Reading the items throws <see cref="KvorumCompactedException"/> if the history is too short.</remarks>
     public static async Task<(PastKeys? Keys, RevisionTime? Nearest)> InHistoryAsync(
-        KvorumClient cluster, KeyRange range, Moment moment, CancellationToken cancel)
+        KvorumClient cluster, KeyRange range, PointInTime moment, CancellationToken cancel)
     {
         var query = moment.Time is { } time ? $"time={time}" : $"at={moment.Revision}";
         var request = RestRequest.Get($"/v1/revision?{query}");
@@ -46,7 +46,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
 
     /// <param name="clusterId">Only the timelines of this cluster are read, unless one is named.</param>
     public static PastKeys InArchive(
-        ArchiveSource archive, ReplayEngine scratch, string clusterId, KeyRange range, Moment moment,
+        ArchiveSource archive, ReplayEngine scratch, string clusterId, KeyRange range, PointInTime moment,
         CancellationToken cancel)
     {
         var period = FindOwn(archive, clusterId, moment, cancel);
@@ -57,7 +57,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         }
 
         replay.Warnings.ForEach(Console.Error.WriteLine);
-        ArchiveExport.CaptureWhole(replay).Dispose();
+        ArchiveExport.CaptureComplete(replay).Dispose();
         return new(replay.State.Revision, replay.Time, Scan(replay, range).ToAsyncEnumerable())
         {
             Timeline = period.Timeline.Name,
@@ -74,13 +74,15 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         var view = await ClusterView.AskAsync(cluster, cluster.Options.Endpoints, AskMax, cancel).ConfigureAwait(false);
         var attempts = await Task.WhenAll(view.Answered.Select(node => node.Endpoint).OfType<Uri>()
             .Select(node => cluster.SendToAsync(node, request, AskMax, cancel))).ConfigureAwait(false);
-        return attempts.Select(attempt => Parse(attempt.Answer)).FirstOrDefault(time => time is { Exact: true });
+        return attempts.Select(attempt => Parse(attempt.Response)).FirstOrDefault(time => time is { Exact: true });
     }
 
-    private static Period FindOwn(ArchiveSource archive, string clusterId, Moment moment, CancellationToken cancel) =>
+    private static Period FindOwn(
+        ArchiveSource archive, string clusterId, PointInTime moment, CancellationToken cancel) =>
         archive.Locate(moment, (all, _) => ChooseOwn(archive, all, clusterId, moment), cancel);
 
-    private static Period ChooseOwn(ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, Moment moment)
+    private static Period ChooseOwn(
+        ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, PointInTime moment)
     {
         // A cluster that is restarted on empty disks has the same id, but reuses revisions for other changes.
         var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);

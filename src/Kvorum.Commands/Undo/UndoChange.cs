@@ -4,10 +4,10 @@ namespace Kvorum.Commands.Undo;
 
 /// <summary>One write that restores a key to its past state.</summary>
 /// <param name="Value">Null deletes the key.</param>
-/// <param name="Seen">
+/// <param name="ExpectedRevision">
 /// The key's modification revision in the preview; 0 if it was missing. For a move, its create revision.
 /// </param>
-internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen)
+internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long ExpectedRevision)
 {
     /// <summary>
     /// The rank of deletes. They and <see cref="Shrinking"/> changes run first, to free space under a quota.
@@ -28,7 +28,7 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
     /// </summary>
     public bool IsMove { get; init; }
 
-    public bool Recreates => Seen == 0;
+    public bool Recreates => ExpectedRevision == 0;
 
     public string Action => Recreates ? "recreate" : Value is null ? "delete" : Rank > 0 ? "move" : "revert";
 
@@ -60,7 +60,7 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
     /// Builds the write, which applies only if the key is unchanged since the preview or was removed for a move.
     /// </summary>
     public Step ToStep() => Step.Run(new Transaction()
-        .If(Condition.ModRevision(Key, IsMove ? 0 : Seen))
+        .If(Condition.ModRevision(Key, IsMove ? 0 : ExpectedRevision))
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
     /// <summary>
@@ -73,7 +73,7 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Seen
     /// </param>
     public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
         .If([
-            Condition.CreateRevision(Key, Seen), Condition.Value(Key, Value.GetValueOrDefault()),
+            Condition.CreateRevision(Key, ExpectedRevision), Condition.Value(Key, Value.GetValueOrDefault()),
             .. ItemOrder.TakenKeyOf(Key) is { } taken && taken.Span.StartsWith(prefix.Span)
                 ? [Condition.Missing(taken)]
                 : Array.Empty<Condition>(),

@@ -79,8 +79,8 @@ internal sealed class UndoCommand
     private async Task<int> RunAsync(ParseResult parsed, KvorumClient cluster, CancellationToken stop)
     {
         var prefix = parsed.GetRequiredValue(_prefix);
-        var to = TypedText.Clean(parsed.GetRequiredValue(_to));
-        var moment = Moment.Parse("--to", to, TimeProvider.System);
+        var to = UserInputText.Clean(parsed.GetRequiredValue(_to));
+        var moment = PointInTime.Parse("--to", to, TimeProvider.System);
         if (moment is { Revision: null, Time: null } || moment.Time > DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             throw new UsageException($"--to: expected a moment in the past, found {moment}.");
@@ -89,7 +89,7 @@ internal sealed class UndoCommand
         var (clusterId, archive) = await DescribeAsync(cluster, stop).ConfigureAwait(false);
         var options = (parsed.GetValue(_leased) ? " --include-leased" : "")
             + (parsed.GetValue(_unordered) ? " --unordered" : "")
-            + (parsed.GetValue<string?>("--timeline") is { } name ? $" --timeline {TypedText.Quote(name)}" : "");
+            + (parsed.GetValue<string?>("--timeline") is { } name ? $" --timeline {UserInputText.Quote(name)}" : "");
         var request = new UndoRequest(clusterId, prefix, to, options);
         var path = PathArgument.Read("--plan", parsed.GetValue(_plan))
             ?? $"kvorum-undo-{ArchiveFormat.HashOf($"{clusterId}/{prefix}"):x16}.plan";
@@ -132,8 +132,8 @@ internal sealed class UndoCommand
     }
 
     private async Task<(UndoPreview, UndoPlan?)> PreviewAsync(
-        ParseResult parsed, KvorumClient cluster, UndoRequest request, Moment moment, string? path, string? location,
-        CancellationToken stop)
+        ParseResult parsed, KvorumClient cluster, UndoRequest request, PointInTime moment, string? path,
+        string? location, CancellationToken stop)
     {
         var range = KeyRange.Prefix(request.Prefix);
         var (recent, nearest) = parsed.GetValue<string?>("--timeline") is null
@@ -142,7 +142,7 @@ internal sealed class UndoCommand
         var cause = nearest is null
             ? $"No node can tell its revision at {moment}."
             : $"No node can tell its revision at {moment} to the second. The nearest known one is "
-                + $"{Moment.Text(nearest.Revision, nearest.Time.ToUnixTimeMilliseconds())}.";
+                + $"{PointInTime.Text(nearest.Revision, nearest.Time.ToUnixTimeMilliseconds())}.";
         if (recent is not null)
         {
             try
@@ -205,7 +205,7 @@ internal sealed class UndoCommand
             return ("", null);
         }
 
-        Client.KeyCalls.Demand(response);
+        Client.KeyCalls.EnsureSuccess(response);
         try
         {
             var status = JsonNode.Parse(response.Body)?["status"];
@@ -221,7 +221,7 @@ internal sealed class UndoCommand
     {
         await Console.Error.WriteAsync("Make these changes? [y/N] ").ConfigureAwait(false);
         var answer = await Task.Run(Console.ReadLine, CancellationToken.None).WaitAsync(stop).ConfigureAwait(false);
-        if (TypedText.Clean(answer ?? "").ToUpperInvariant() is not ("Y" or "YES"))
+        if (UserInputText.Clean(answer ?? "").ToUpperInvariant() is not ("Y" or "YES"))
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
@@ -235,9 +235,9 @@ internal sealed class UndoCommand
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"{plan.FilePath} holds an interrupted undo of --prefix {TypedText.Quote(plan.Request.Prefix)} --to "
-                + $"{TypedText.Quote(plan.Request.To)}{plan.Request.Options} in cluster {plan.Request.Cluster}. "
-                + "Repeat that command to finish it, or remove the file.");
+                $"{plan.FilePath} holds an interrupted undo of --prefix {UserInputText.Quote(plan.Request.Prefix)} "
+                + $"--to {UserInputText.Quote(plan.Request.To)}{plan.Request.Options} in cluster "
+                + $"{plan.Request.Cluster}. Repeat that command to finish it, or remove the file.");
         }
 
         Console.Error.WriteLine(

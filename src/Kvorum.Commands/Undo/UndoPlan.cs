@@ -136,7 +136,7 @@ internal sealed class UndoPlan : IDisposable
         Index(_file.Position, change);
         WriteRecord(output =>
         {
-            output.Write(change.Seen);
+            output.Write(change.ExpectedRevision);
             output.Write(change.Lease);
             output.Write(change.Key.Length);
             output.Write(change.Key.Span);

@@ -32,7 +32,7 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
 
     public long Count => _counts.Values.Sum();
 
-    public string Goal => past.Time is { } time ? Moment.Text(past.Revision, time) : $"revision {past.Revision}";
+    public string Goal => past.Time is { } time ? PointInTime.Text(past.Revision, time) : $"revision {past.Revision}";
 
     /// <summary>Reads the current revision through a key in the range, so that no other permission is needed.</summary>
     public static async Task<long> RevisionAsync(KvorumClient cluster, KeyRange range, CancellationToken cancel) =>
@@ -62,7 +62,7 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
                 // fail, so a reverted item is moved.
                 var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
                 var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
-                Add(change with { Rank = ItemOrder.PlaceOf(then).Revision, IsMove = isMove }, then, add);
+                Add(change with { Rank = ItemOrder.ListPositionOf(then).Revision, IsMove = isMove }, then, add);
             }
         }
     }
@@ -123,7 +123,7 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         ["move"] = _counts["move"],
         ["leased"] = _leased,
         ["changes"] = _shown.Select(one => new JsonObject { ["action"] = one.Action }.With("key", one.Key)).ToJson(),
-    }.WithOptional("to_time", past.Time is { } time ? Moment.Text(time) : null);
+    }.WithOptional("to_time", past.Time is { } time ? PointInTime.Text(time) : null);
 
     private static string Short(Bytes? value) => value is { } bytes ? ByteText.Short(bytes) : "(missing)";
 
@@ -143,7 +143,7 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         }
 
         var rank = then is null ? UndoChange.Deleting
-            : now is null ? (KeepsOrder ? ItemOrder.PlaceOf(then).Revision : 0)
+            : now is null ? (KeepsOrder ? ItemOrder.ListPositionOf(then).Revision : 0)
             : then.Value.Length < now.Value.Length ? UndoChange.Shrinking : 0;
         Add(change with { Rank = rank }, now, add);
     }

@@ -4,13 +4,13 @@ using Kvorum.Commands.Keys;
 namespace Kvorum.Commands.Undo;
 
 /// <summary>Applies a plan in small transactions. Keys that changed after the preview are skipped.</summary>
-internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter notes, CancellationToken cancel)
+internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter warnings, CancellationToken cancel)
 {
     /// <summary>Half of the default --max-txn-ops, which a transaction shares with those nested in it.</summary>
     internal const int BatchMax = 64;
 
     private const int BatchBytesMax = 256 << 10;
-    private const int NotesMax = 20;
+    private const int WarningsMax = 20;
 
     /// <summary>
     /// The applied changes, with their revisions, that <see cref="KeepLaterDeletesAsync"/> has not checked yet.
@@ -19,7 +19,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
 
     private UndoTally _tally = plan.Tally;
     private bool _mayRepeat = plan.IsMoving;
-    private int _noted;
+    private int _skippedCount;
 
     /// <summary>Called before each transaction.</summary>
     public Func<Task> BeforeWrite { get; init; } = () => Task.CompletedTask;
@@ -41,7 +41,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
             }
             catch (KvorumClientException) when (plan.IsMoving)
             {
-                await notes.WriteLineAsync(
+                await warnings.WriteLineAsync(
                     $"Up to {batch.Count} items from {ByteText.Short(batch[0].Key)} on were being moved, and may be "
                     + "missing until this undo is repeated.").ConfigureAwait(false);
                 throw;
@@ -58,7 +58,7 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
 
         if (deletes.IsIncomplete)
         {
-            await notes.WriteLineAsync(
+            await warnings.WriteLineAsync(
                 "The history since the preview was compacted: a key that was created and deleted again meanwhile "
                 + "counted as unchanged.").ConfigureAwait(false);
         }
@@ -134,12 +134,12 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
         catch (KvorumRefusedException e) when (IsTooLarge(e))
         {
             _tally.TooLarge++;
-            Note(changes[0], "its value is larger than the nodes' --max-request-bytes");
+            ReportSkipped(changes[0], "its value is larger than the nodes' --max-request-bytes");
         }
         catch (KvorumRefusedException e) when (HasLeaseEnded(e))
         {
             _tally.LeaseEnded++;
-            Note(changes[0], "its lease has ended");
+            ReportSkipped(changes[0], "its lease has ended");
         }
 
         return revisions;
@@ -168,15 +168,16 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter no
     private void Changed(UndoChange change)
     {
         _tally.Changed++;
-        Note(change, change.IsMove ? "it was taken or written after the preview" : "it was written after the preview");
+        ReportSkipped(
+            change, change.IsMove ? "it was taken or written after the preview" : "it was written after the preview");
     }
 
-    private void Note(UndoChange change, string reason)
+    private void ReportSkipped(UndoChange change, string reason)
     {
-        _noted++;
-        if (_noted <= NotesMax)
+        _skippedCount++;
+        if (_skippedCount <= WarningsMax)
         {
-            notes.WriteLine($"Skipped {ByteText.Short(change.Key)}: {reason}.");
+            warnings.WriteLine($"Skipped {ByteText.Short(change.Key)}: {reason}.");
         }
     }
 }

@@ -35,7 +35,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     /// Reads the file or, on the first start, creates its content in memory for <see cref="SaveIfNew"/>.
     /// </summary>
     /// <exception cref="UsageException">The options conflict with the existing cluster.</exception>
-    public static ClusterFile OpenOrDraw(UpSettings settings)
+    public static ClusterFile LoadOrCreate(UpSettings settings)
     {
         var path = Path.Combine(settings.DataDir, Name);
         if (!File.Exists(path))
@@ -48,14 +48,14 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         }
 
         var found = Load(path);
-        Demand("--nodes", settings.Nodes, found.Nodes, path);
-        Demand("--port", settings.Port, found.Port, path);
+        RequireUnchanged("--nodes", settings.Nodes, found.Nodes, path);
+        RequireUnchanged("--port", settings.Port, found.Port, path);
         return found.IsSecure || !settings.IsSecure ? found : throw new UsageException(
             $"--secure: the existing cluster in '{path}' has no TLS. Use another --data-dir, or omit --secure and run "
             + "'kvorum auth enable'.");
     }
 
-    private static void Demand(string flag, int? asked, int found, string path)
+    private static void RequireUnchanged(string flag, int? asked, int found, string path)
     {
         if (asked is not null && asked != found)
         {
@@ -97,7 +97,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
         int.TryParse(Text(root, name), CultureInfo.InvariantCulture, out var number) && number >= 1 && number <= max
             ? number
             : throw new FormatException(
-                $"expected \"{name}\" from 1 to {max}, found {TypedText.Quote(Text(root, name))}");
+                $"expected \"{name}\" from 1 to {max}, found {UserInputText.Quote(Text(root, name))}");
 
     /// <summary>
     /// Writes the file unless it exists. Call it after the startup checks, because it fixes the settings.

@@ -75,7 +75,7 @@ internal sealed class LocalNode : IDisposable
 
     /// <summary>Whether the node exited because it was removed from the cluster.</summary>
     public bool WasRemoved => Exited.IsCompleted
-        && LogTail.Any(line => line.Contains(MembershipWatch.RemovedText, StringComparison.Ordinal));
+        && LogTail.Any(line => line.Contains(MembershipMonitor.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
     /// Creates a cluster's nodes without starting them: the initial members, and nodes that joined later in this
@@ -192,7 +192,7 @@ internal sealed class LocalNode : IDisposable
         _process = process;
         Pid = process.Id;
         IsPaused = false;
-        process.OutputDataReceived += (_, line) => Hear(line.Data);
+        process.OutputDataReceived += (_, line) => HandleOutput(line.Data);
         process.ErrorDataReceived += (_, line) => Log(line.Data);
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
@@ -200,9 +200,9 @@ internal sealed class LocalNode : IDisposable
     }
 
     /// <summary>"exit code 70" or "killed by signal 9"; call after <see cref="Exited"/>.</summary>
-    public string HowItEnded => EndOf(_process?.ExitCode ?? 0);
+    public string ExitDescription => DescribeExit(_process?.ExitCode ?? 0);
 
-    public static string EndOf(int exitCode) => exitCode > SignalExitBase && !OperatingSystem.IsWindows()
+    public static string DescribeExit(int exitCode) => exitCode > SignalExitBase && !OperatingSystem.IsWindows()
         ? string.Create(CultureInfo.InvariantCulture, $"killed by signal {exitCode - SignalExitBase}")
         : string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}");
 
@@ -320,7 +320,7 @@ internal sealed class LocalNode : IDisposable
         }
     }
 
-    private void Hear(string? line)
+    private void HandleOutput(string? line)
     {
         Log(line);
         if (line is not null)

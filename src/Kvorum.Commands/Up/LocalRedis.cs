@@ -52,7 +52,7 @@ internal sealed class LocalRedis : IDisposable
     public string LogPath => Path.Combine(_directory, LogFile);
 
     /// <summary>"exit code 1" or "killed by signal 9"; call when it has ended.</summary>
-    public string HowItEnded => LocalNode.EndOf(_process.ExitCode);
+    public string ExitDescription => LocalNode.DescribeExit(_process.ExitCode);
 
     /// <summary>
     /// The command line for restarting the server by hand. It takes the lock too, so that a later 'up' cannot start a
@@ -165,12 +165,12 @@ internal sealed class LocalRedis : IDisposable
             + "redis-server. Its service on port 6379 is not needed: systemctl disable --now redis-server. To run "
             + "without mirrors, pass '--mirror-each false'.");
 
-    private static int FreePort(int wished)
+    private static int FreePort(int preferred)
     {
-        var url = new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{wished}"));
+        var url = new Uri(string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{preferred}"));
         if (PortOwner.DescribeIfBusy(url) is null)
         {
-            return wished;
+            return preferred;
         }
 
         using var any = new TcpListener(IPAddress.Loopback, 0);

@@ -20,19 +20,20 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
     {
         var url = node.ClientUrl;
         var attempt = await GetAsync("/").ConfigureAwait(false);
-        if (attempt.Answer is { IsSuccess: true } status)
+        if (attempt.Response is { IsSuccess: true } status)
         {
             return NodeReport.Parse(url, status.Body, DateTimeOffset.UtcNow, TimeSpan.Zero);
         }
 
-        if (attempt.Answer?.AccessError is null
-            || (await GetAsync("/metrics").ConfigureAwait(false)).Answer is not { IsSuccess: true } page)
+        if (attempt.Response?.AccessError is null
+            || (await GetAsync("/metrics").ConfigureAwait(false)).Response is not { IsSuccess: true } page)
         {
             return new NodeReport { Endpoint = url, Problem = attempt.Problem };
         }
 
         // A node with --await-auth also refuses before authentication is enabled.
-        if (!access.NeedsLogin && (await GetAsync("/v1/auth").ConfigureAwait(false)).Answer is { IsSuccess: true } auth
+        if (!access.NeedsLogin
+            && (await GetAsync("/v1/auth").ConfigureAwait(false)).Response is { IsSuccess: true } auth
             && JsonNode.Parse(auth.Body)?["enabled"]?.GetValue<bool>() == true)
         {
             access.NeedsLogin = true;

@@ -54,7 +54,7 @@ internal static class UpCommand
         command.SetAction((parsed, _) =>
         {
             EngineKind? kind = parsed.GetValue(engine) is { } name ? SettingText.OneOf<EngineKind>(name) : null;
-            EngineChoice.DemandInstalled(kind);
+            EngineChoice.EnsureInstalled(kind);
             return UpRun.RunAsync(new UpSettings(
                 DataDirectoryOf(parsed.GetRequiredValue(dataDir)),
                 (int?)parsed.GetValue(nodes),
@@ -74,16 +74,16 @@ internal static class UpCommand
     private static string DataDirectoryOf(string text)
     {
         var path = PathArgument.Read("--data-dir", text, HoldsCluster);
-        var shown = TypedText.Quote(Path.GetFullPath(path));
+        var shown = UserInputText.Quote(Path.GetFullPath(path));
         if (!HoldsCluster(path) && DataPathCheck.EtcdDatabaseIn(path) is not null)
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
                 $"kvorum up: {shown} is a data directory of etcd. Use another --data-dir; or, to serve its data, run "
-                + $"kvorum import {TypedText.ShellWord(path)} && kvorum serve");
+                + $"kvorum import {UserInputText.ShellWord(path)} && kvorum serve");
         }
 
-        if (TypedPath.MistakeIn(path) is { } mistake)
+        if (UserInputPath.MistakeIn(path) is { } mistake)
         {
             Console.Error.WriteLine($"kvorum up: warning: the data directory {shown} has {mistake} in its path.");
         }

@@ -44,13 +44,13 @@ internal sealed class UpHints(LocalAccess access)
 
         if (access.Certificates is { } tls)
         {
-            yield return $"--cacert {TypedText.ShellWord(tls.CaPath)}";
+            yield return $"--cacert {UserInputText.ShellWord(tls.CaPath)}";
         }
 
         if (access.NeedsLogin)
         {
             yield return "--user root"
-                + (access.PasswordPath is { } path ? $" --password-file {TypedText.ShellWord(path)}" : "");
+                + (access.PasswordPath is { } path ? $" --password-file {UserInputText.ShellWord(path)}" : "");
         }
     }
 }

@@ -64,7 +64,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     /// <param name="offersKey">Whether Enter restarts the node. If so, only --verbose prints its command line.</param>
     public void NodeEnded(LocalNode node, bool offersKey)
     {
-        Warn($"Node {node.Name} (pid {node.Pid}) exited: {node.HowItEnded}. Log: {node.LogPath}");
+        Warn($"Node {node.Name} (pid {node.Pid}) exited: {node.ExitDescription}. Log: {node.LogPath}");
         if (node.WasRemoved)
         {
             Console.Error.WriteLine($"It was removed from the cluster; its data in {node.DataDir} can be deleted.");
@@ -89,7 +89,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
 
     public static void RedisEnded(LocalRedis redis)
     {
-        Warn($"The Redis server at {redis.Url} exited: {redis.HowItEnded}. Log: {redis.LogPath}");
+        Warn($"The Redis server at {redis.Url} exited: {redis.ExitDescription}. Log: {redis.LogPath}");
         Console.Error.WriteLine($"Start it again with:{Environment.NewLine}  {redis.CommandLine}");
     }
 
@@ -97,7 +97,7 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     /// <param name="other">A running node to send that command to; null if all have exited.</param>
     public void EndedInLab(LocalNode node, LocalNode? other)
     {
-        var how = node.WasRemoved ? "it was removed from the cluster" : node.HowItEnded;
+        var how = node.WasRemoved ? "it was removed from the cluster" : node.ExitDescription;
         Console.Error.WriteLine($"{node.Name} (pid {node.Pid}) exited: {how}. Log: {node.LogPath}");
         if (!node.WasRemoved && other is not null)
         {
@@ -107,23 +107,24 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
 
     /// <summary>Reports a completed lab action and who requested it.</summary>
     /// <param name="formerPid">The node's pid before the action.</param>
-    public static void Did(OwnerRequest request, LocalNode node, int formerPid)
+    public static void LabActionDone(SupervisorRequest request, LocalNode node, int formerPid)
     {
         var what = request.Action switch
         {
-            OwnerAction.Kill => $"{node.Name} (pid {formerPid}) was killed",
-            OwnerAction.Restart or OwnerAction.Start => $"{node.Name} was restarted as pid {node.Pid}",
-            OwnerAction.Add => $"{node.Name} was started as pid {node.Pid} and is joining",
-            OwnerAction.Pause => $"{node.Name} (pid {formerPid}) was paused",
+            SupervisorAction.Kill => $"{node.Name} (pid {formerPid}) was killed",
+            SupervisorAction.Restart or SupervisorAction.Start => $"{node.Name} was restarted as pid {node.Pid}",
+            SupervisorAction.Add => $"{node.Name} was started as pid {node.Pid} and is joining",
+            SupervisorAction.Pause => $"{node.Name} (pid {formerPid}) was paused",
             _ => $"{node.Name} (pid {formerPid}) was resumed",
         };
-        Console.Error.WriteLine($"Lab: {what}, requested by {request.Owner ?? "a client"} through {request.Asker}.");
+        Console.Error.WriteLine(
+            $"Lab: {what}, requested by {request.Owner ?? "a client"} through {request.Forwarder}.");
     }
 
-    public static void NotOwned(OwnerRequest request) => Console.Error.WriteLine(
-        $"Lab: ignored a request from {request.Asker} for {request.Node}, which this process did not start.");
+    public static void NotOwned(SupervisorRequest request) => Console.Error.WriteLine(
+        $"Lab: ignored a request from {request.Forwarder} for {request.Node}, which this process did not start.");
 
-    public static void BringingAllBack() =>
+    public static void RestartingAll() =>
         Console.Error.WriteLine("Lab: no node is left to receive commands; restarting all nodes.");
 
     public static void Stopping(IEnumerable<LocalNode> nodes)
@@ -171,9 +172,9 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     /// <summary>Returns a shell line that sets the connection variables for client commands.</summary>
     private string ConnectLine(IReadOnlyList<LocalNode> nodes) =>
         $"export KVORUM_ENDPOINTS={string.Join(',', nodes.Select(node => LocalNode.UrlText(node.ClientUrl)))}"
-        + (access.Certificates is { } tls ? $" KVORUM_CACERT={TypedText.ShellWord(tls.CaPath)}" : "")
+        + (access.Certificates is { } tls ? $" KVORUM_CACERT={UserInputText.ShellWord(tls.CaPath)}" : "")
         + " KVORUM_USER=root"
-        + (access.PasswordPath is { } path ? $" KVORUM_PASSWORD_FILE={TypedText.ShellWord(path)}" : "");
+        + (access.PasswordPath is { } path ? $" KVORUM_PASSWORD_FILE={UserInputText.ShellWord(path)}" : "");
 
     private string[] Examples(IReadOnlyList<LocalNode> nodes)
     {
@@ -181,8 +182,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
         var second = LocalNode.UrlText(nodes[^1].ClientUrl);
         if (access.NeedsLogin)
         {
-            var ca = access.Certificates is { } tls ? $"--cacert {TypedText.ShellWord(tls.CaPath)} " : "";
-            var user = access.PasswordPath is { } path ? $"\"root:$(cat {TypedText.ShellWord(path)})\"" : "root";
+            var ca = access.Certificates is { } tls ? $"--cacert {UserInputText.ShellWord(tls.CaPath)} " : "";
+            var user = access.PasswordPath is { } path ? $"\"root:$(cat {UserInputText.ShellWord(path)})\"" : "root";
             return ["kvorum put greeting hello", $"curl {ca}--user {user} {second}/v1/kv/greeting"];
         }
 

@@ -40,7 +40,7 @@ internal static class UpRun
         var redis = hasMirrors ? LocalRedis.Find() : null; // Fail before creating any files.
         try
         {
-            var cluster = ClusterFile.OpenOrDraw(settings);
+            var cluster = ClusterFile.LoadOrCreate(settings);
             CreateDirectory(settings, cluster);
             using var held = await RunningCluster.TryLockAsync(settings.DataDir).ConfigureAwait(false)
                 ?? throw AlreadyRunning(settings.DataDir);
@@ -60,12 +60,12 @@ internal static class UpRun
         var nodes = Prepare(settings, cluster, access);
         var own = nodes.FindAll(node => !node.IsForeign);
         var output = new UpOutput(settings, access);
-        var owner = settings.IsLab
-            ? new ProcessOwner(
+        var supervisor = settings.IsLab
+            ? new ProcessSupervisor(
                 own, output, (name, member) => LocalNode.PlanJoin(settings.DataDir, cluster, access, name, member))
             : null;
         using var status = new NodeStatus(nodes, access);
-        var watch = new ClusterWatch(status, output, stop.Task);
+        var watch = new ClusterMonitor(status, output, stop.Task);
         var mirrors = redis is not null ? LocalRedis.StartEach(redis, own) : [];
         var mirrorWatch = LocalRedis.WatchAsync(mirrors, stop.Task);
         try
@@ -85,16 +85,16 @@ internal static class UpRun
 
             Publish();
             output.Running(nodes, reports, cluster);
-            if (owner is null)
+            if (supervisor is null)
             {
                 return await watch.RunAsync(nodes, Publish).ConfigureAwait(false);
             }
 
-            await owner.WatchAsync(
+            await supervisor.WatchAsync(
                 () =>
                 {
                     Publish();
-                    return watch.ReportLeaderAsync([.. nodes.Union(owner.Nodes)]);
+                    return watch.ReportLeaderAsync([.. nodes.Union(supervisor.Nodes)]);
                 },
                 stop.Task).ConfigureAwait(false);
             return ExitCode.Done;
@@ -103,7 +103,7 @@ internal static class UpRun
         {
             stop.TrySetResult();
             await mirrorWatch.ConfigureAwait(false);
-            await StopAllAsync(owner?.Nodes ?? own).ConfigureAwait(false);
+            await StopAllAsync(supervisor?.Nodes ?? own).ConfigureAwait(false);
             LocalRedis.StopAll(mirrors);
         }
 
@@ -248,7 +248,7 @@ internal static class UpRun
         {
             throw new CommandFailedException(
                 ExitCode.Failed,
-                $"kvorum up: node {ended.Name} exited during startup ({ended.HowItEnded}). Last lines of "
+                $"kvorum up: node {ended.Name} exited during startup ({ended.ExitDescription}). Last lines of "
                 + $"{ended.LogPath}:{Environment.NewLine}  {string.Join(Environment.NewLine + "  ", ended.LogTail)}");
         }
     }

@@ -98,15 +98,15 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     }
 
     /// <summary>
-    /// Adds at most <paramref name="room"/> (2 or more) steps to a transaction. All are safe to repeat.
+    /// Adds at most <paramref name="stepsMax"/> (2 or more) steps to a transaction. All are safe to repeat.
     /// </summary>
-    public void AddSteps(List<Step> steps, int room, string owner, long leaseId)
+    public void AddSteps(List<Step> steps, int stepsMax, string owner, long leaseId)
     {
         if (IsIsolated && _leaving.Count > 0)
         {
             // A refused put, as under the NOSPACE alarm, must not keep a release from happening.
-            _sent = new Request(Math.Min(_leaving.Count, room), Joining: null, ListStep: null, TimedOut: 0);
-            steps.AddRange(_leaving.Take(room).Select(ticket => Step.Delete(ticket.Key)));
+            _sent = new Request(Math.Min(_leaving.Count, stepsMax), Joining: null, ListStep: null, TimedOut: 0);
+            steps.AddRange(_leaving.Take(stepsMax).Select(ticket => Step.Delete(ticket.Key)));
             return;
         }
 
@@ -120,7 +120,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
 
         var joining = _first is { Token: 0 } ? _first : null;
-        var deletes = Math.Min(_leaving.Count, room - (joining is null ? 1 : 2));
+        var deletes = Math.Min(_leaving.Count, stepsMax - (joining is null ? 1 : 2));
         for (var i = 0; i < deletes; i++)
         {
             steps.Add(Step.Delete(_leaving[i].Key));

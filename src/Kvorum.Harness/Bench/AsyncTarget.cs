@@ -8,7 +8,8 @@ internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
     /// <summary>The back-off after a failed call, as a real client would use.</summary>
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
 
-    public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings settings, int clients, Stage stage)
+    public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(
+        BenchSettings settings, int clients, LoadControl stage)
     {
         var tallies = Enumerable.Range(0, clients).Select(_ => new Tally()).ToArray();
         var callers = tallies.Select((tally, caller) => Task.Run(
@@ -21,10 +22,10 @@ internal abstract class AsyncTarget(int keys) : LoadTarget(keys)
     protected abstract ValueTask CallAsync(LoadOperation operation, int caller, int key);
 
     /// <summary>Runs one closed-loop caller, which starts each call when the previous one ends.</summary>
-    private async Task CallAsync(LoadOperation operation, int caller, Stage stage, Tally tally)
+    private async Task CallAsync(LoadOperation operation, int caller, LoadControl stage, Tally tally)
     {
-        var chance = new Chance(caller);
-        while (stage.TryNext(ref chance, out var key, out var isPut))
+        var random = new XorShiftRandom(caller);
+        while (stage.TryNext(ref random, out var key, out var isPut))
         {
             var next = isPut ? LoadOperation.Put
                 : operation is LoadOperation.Mixed ? LoadOperation.Range : operation;

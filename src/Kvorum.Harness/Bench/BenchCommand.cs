@@ -92,7 +92,7 @@ internal static class BenchCommand
             && settings.Operation is not (LoadOperation.Put or LoadOperation.Watch or LoadOperation.Fill))
         {
             BenchOutput.Progress($"filling {settings.Keys} keys …");
-            await Filling.FillAsync(target, settings, pauses, cancel).ConfigureAwait(false);
+            await KeyPreloader.FillAsync(target, settings, pauses, cancel).ConfigureAwait(false);
         }
 
         foreach (var clients in settings.Clients)

@@ -11,12 +11,12 @@ internal sealed class CallerLink : GrpcLink
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(10);
 
     private readonly EtcdCaller[] _callers;
-    private readonly Stage _stage;
+    private readonly LoadControl _stage;
     private readonly Tally _tally;
     private readonly Dictionary<string, GrpcPath> _paths = [];
     private readonly Queue<(EtcdCaller Caller, long Since)> _resting = [];
 
-    public CallerLink(Uri endpoint, string? token, EtcdCaller[] callers, Stage stage, Tally tally)
+    public CallerLink(Uri endpoint, string? token, EtcdCaller[] callers, LoadControl stage, Tally tally)
         : base(endpoint, token)
     {
         _callers = callers;
@@ -53,12 +53,12 @@ internal sealed class CallerLink : GrpcLink
     }
 
     protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message) =>
-        ((EtcdCaller)stream).AnswerBytes = message.Length;
+        ((EtcdCaller)stream).ResponseBytes = message.Length;
 
     protected override void OnEnd(GrpcStream stream, string? reset)
     {
         var caller = (EtcdCaller)stream;
-        if ((reset ?? caller.Failure ?? caller.Lack) is { } failure)
+        if ((reset ?? caller.Failure ?? caller.SizeError) is { } failure)
         {
             _tally.RecordFailure(failure);
             _resting.Enqueue((caller, Stopwatch.GetTimestamp()));

@@ -18,7 +18,7 @@ internal sealed class EtcdCall
     /// <summary>
     /// Random bytes from which each key gets a different slice as its value, because disk engines compress data.
     /// </summary>
-    private static readonly byte[] _values = Filling.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
+    private static readonly byte[] _values = KeyPreloader.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
 
     /// <summary>The placeholder for the key in the encoded request. No value contains it.</summary>
     private static readonly ByteString AnyKey =
@@ -29,34 +29,34 @@ internal sealed class EtcdCall
         ByteString.CopyFrom([.. Enumerable.Repeat((byte)0xFE, LoadTarget.KeyBytes)]);
 
     private readonly byte[] _request;
-    private readonly int[] _keyPlaces;
-    private readonly int[] _endPlaces;
+    private readonly int[] _keyOffsets;
+    private readonly int[] _endOffsets;
     private readonly int _valueBytes;
 
-    private EtcdCall(string method, IMessage request, int answerBytesMin, int valueBytes = 0)
+    private EtcdCall(string method, IMessage request, int responseBytesMin, int valueBytes = 0)
     {
         Path = Service + method;
-        AnswerBytesMin = answerBytesMin;
+        ResponseBytesMin = responseBytesMin;
         var encoded = new ArrayBufferWriter<byte>();
         GrpcFraming.Write(encoded, request);
         _request = encoded.WrittenSpan.ToArray();
-        _keyPlaces = PlacesOf(AnyKey);
-        _endPlaces = PlacesOf(AnyEnd);
+        _keyOffsets = OffsetsOf(AnyKey);
+        _endOffsets = OffsetsOf(AnyEnd);
         _valueBytes = valueBytes;
     }
 
     public string Path { get; }
 
     /// <summary>The minimum size of a valid response. A shorter one lacks the requested data.</summary>
-    public int AnswerBytesMin { get; }
+    public int ResponseBytesMin { get; }
 
-    public static EtcdCall Put(byte[] value) => new("Put", PutOf(value), answerBytesMin: 1, value.Length);
+    public static EtcdCall Put(byte[] value) => new("Put", PutOf(value), responseBytesMin: 1, value.Length);
 
     /// <param name="isOneKey">Whether to read a single key instead of a range.</param>
     public static EtcdCall Range(int valueBytes, bool isOneKey, bool isLocal) => new(
         "Range",
         new RangeRequest { Key = AnyKey, RangeEnd = isOneKey ? ByteString.Empty : AnyEnd, Serializable = isLocal },
-        answerBytesMin: LoadTarget.KeyBytes + valueBytes);
+        responseBytesMin: LoadTarget.KeyBytes + valueBytes);
 
     /// <summary>Writes a key if it exists, else reads it.</summary>
     public static EtcdCall Update(byte[] value)
@@ -72,7 +72,7 @@ internal sealed class EtcdCall
         request.Compare.Add(exists);
         request.Success.Add(new RequestOp { RequestPut = PutOf(value) });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = AnyKey } });
-        return new EtcdCall("Txn", request, answerBytesMin: 1);
+        return new EtcdCall("Txn", request, responseBytesMin: 1);
     }
 
     /// <summary>Returns a caller's own copy of the encoded request, including its gRPC header.</summary>
@@ -81,14 +81,14 @@ internal sealed class EtcdCall
     /// <param name="end">The exclusive end of the range, if the request has one.</param>
     public void SetKeys(byte[] request, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
-        foreach (var place in _keyPlaces)
+        foreach (var position in _keyOffsets)
         {
-            key.CopyTo(request.AsSpan(place));
+            key.CopyTo(request.AsSpan(position));
         }
 
-        foreach (var place in _endPlaces)
+        foreach (var position in _endOffsets)
         {
-            end.CopyTo(request.AsSpan(place));
+            end.CopyTo(request.AsSpan(position));
         }
     }
 
@@ -102,7 +102,7 @@ internal sealed class EtcdCall
         }
     }
 
-    private int[] PlacesOf(ByteString bytes) =>
+    private int[] OffsetsOf(ByteString bytes) =>
         [.. Enumerable.Range(0, _request.Length).Where(at => _request.AsSpan(at).StartsWith(bytes.Span))];
 
     private static PutRequest PutOf(byte[] value) => new() { Key = AnyKey, Value = ByteString.CopyFrom(value) };

@@ -10,23 +10,23 @@ internal sealed class EtcdCaller(
     int number, Func<int, ReadOnlyMemory<byte>> keyOf, int rangeKeys, EtcdCall[] calls) : GrpcStream
 {
     private readonly byte[][] _requests = [.. calls.Select(call => call.NewRequest())];
-    private Chance _chance = new(number);
+    private XorShiftRandom _random = new(number);
     private EtcdCall _call = calls[0];
 
     /// <summary>When the call in flight began.</summary>
     public long Began { get; private set; }
 
-    public int AnswerBytes { get; set; }
+    public int ResponseBytes { get; set; }
 
     /// <summary>An error message if the response was too short to hold the requested data; otherwise null.</summary>
-    public string? Lack => AnswerBytes >= _call.AnswerBytesMin
+    public string? SizeError => ResponseBytes >= _call.ResponseBytesMin
         ? null
-        : $"a response of {AnswerBytes} bytes instead of {_call.AnswerBytesMin} or more";
+        : $"a response of {ResponseBytes} bytes instead of {_call.ResponseBytesMin} or more";
 
     /// <returns>False when there is nothing more to do.</returns>
-    public bool TryNext(Stage stage, out EtcdCall call, out byte[] request)
+    public bool TryNext(LoadControl stage, out EtcdCall call, out byte[] request)
     {
-        var isNext = stage.TryNext(ref _chance, out var key, out var isPut);
+        var isNext = stage.TryNext(ref _random, out var key, out var isPut);
         var which = isPut ? calls.Length - 1 : 0;
         _call = calls[which];
         request = _requests[which];
@@ -35,7 +35,7 @@ internal sealed class EtcdCaller(
         {
             call.SetKeys(request, keyOf(key).Span, keyOf(key + rangeKeys).Span);
             call.SetValue(request, key);
-            AnswerBytes = 0;
+            ResponseBytes = 0;
             Began = Stopwatch.GetTimestamp();
         }
 

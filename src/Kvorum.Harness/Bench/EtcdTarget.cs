@@ -24,8 +24,8 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
     /// <summary>The delay before reconnecting after a lost connection.</summary>
     private static readonly TimeSpan ConnectionPause = TimeSpan.FromMilliseconds(100);
 
-    private readonly byte[] _value = Filling.Value(settings.ValueBytes);
-    private Uri[] _entrances = [];
+    private readonly byte[] _value = KeyPreloader.Value(settings.ValueBytes);
+    private Uri[] _targets = [];
     private string? _token;
 
     /// <exception cref="CommandFailedException">An endpoint does not respond, or there is no leader.</exception>
@@ -39,18 +39,18 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
 
         _token = login is null ? null : LogIn(endpoints[0], login);
         var leaders = endpoints.Where(IsLeader).ToArray();
-        _entrances = settings.ViaLeader ? leaders : [.. endpoints];
-        if (_entrances.Length == 0)
+        _targets = settings.ViaLeader ? leaders : [.. endpoints];
+        if (_targets.Length == 0)
         {
             throw new CommandFailedException(ExitCode.Unavailable, "--via leader: no endpoint is the leader.");
         }
     }
 
-    public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings load, int clients, Stage stage)
+    public override (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings load, int clients, LoadControl stage)
     {
         if (load.Operation is LoadOperation.Watch)
         {
-            return new WatchLoad(_entrances, _token, ConnectionsOf(clients), clients, Key(0), _value, stage).Start();
+            return new WatchLoad(_targets, _token, ConnectionsOf(clients), clients, Key(0), _value, stage).Start();
         }
 
         var connections = ConnectionsOf(clients);
@@ -65,7 +65,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
             tallies[i] = tally;
             threads[i] = Task.Factory.StartNew(
                 () => Run(
-                    _entrances[first % _entrances.Length],
+                    _targets[first % _targets.Length],
                     [.. Enumerable.Range(0, count).Select(n => NewCaller(load, first + (n * connections)))],
                     stage, tally),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
@@ -111,7 +111,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
         }
     }
 
-    private void Run(Uri endpoint, EtcdCaller[] callers, Stage stage, Tally tally)
+    private void Run(Uri endpoint, EtcdCaller[] callers, LoadControl stage, Tally tally)
     {
         while (!stage.IsOver)
         {
@@ -135,7 +135,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
     }
 
     private int ConnectionsOf(int clients) => Math.Min(
-        clients, settings.Connections ?? Math.Max(_entrances.Length, clients / CallersPerConnection));
+        clients, settings.Connections ?? Math.Max(_targets.Length, clients / CallersPerConnection));
 
     private EtcdCaller NewCaller(BenchSettings load, int number) => new(number, Key, load.RangeKeys, CallsOf(load));
 

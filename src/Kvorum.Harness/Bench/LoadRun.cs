@@ -12,7 +12,7 @@ internal static class LoadRun
         LoadTarget target, BenchSettings settings, int clients, CollectorPauses pauses, CancellationToken cancel)
     {
         target.Prepare();
-        var stage = new Stage(settings);
+        var stage = new LoadControl(settings);
         using var bar = Bar(settings, stage);
         _ = pauses.TakeLongest();
         var before = LoadSample.Take(target, settings.Pids);
@@ -68,7 +68,7 @@ internal static class LoadRun
         };
     }
 
-    private static ProgressLine Bar(BenchSettings settings, Stage stage)
+    private static ProgressLine Bar(BenchSettings settings, LoadControl stage)
     {
         var clock = Stopwatch.StartNew();
         return ProgressLine.Bar(

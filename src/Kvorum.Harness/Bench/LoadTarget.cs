@@ -30,7 +30,8 @@ internal abstract class LoadTarget
 
     /// <summary>Starts the callers, which run until <paramref name="stage"/> has no more work.</summary>
     /// <returns>A task that completes when all callers have finished, and their statistics.</returns>
-    public abstract (Task Ended, IReadOnlyList<Tally> Tallies) Start(BenchSettings settings, int clients, Stage stage);
+    public abstract (Task Ended, IReadOnlyList<Tally> Tallies) Start(
+        BenchSettings settings, int clients, LoadControl stage);
 
     protected ReadOnlyMemory<byte> Key(int number) => _keys.AsMemory(number * KeyBytes, KeyBytes);
 }

@@ -8,8 +8,8 @@ namespace Kvorum.Harness.Bench;
 /// <remarks>Pooled async method builders keep the generator's own allocations out of the results.</remarks>
 internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) : AsyncTarget(settings.KeysNamed)
 {
-    private readonly byte[] _value = Filling.Value(settings.ValueBytes);
-    private KvorumNode[] _entrances = [];
+    private readonly byte[] _value = KeyPreloader.Value(settings.ValueBytes);
+    private KvorumNode[] _targets = [];
 
     public override (long Count, TimeSpan Total)? Syncs
     {
@@ -35,18 +35,18 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
     {
         var nodes = cluster.Running.ToArray();
         var leader = nodes.FirstOrDefault(node => node.Status.Role == NodeRole.Leader) ?? nodes[0];
-        _entrances = settings.ViaLeader ? [leader] : nodes;
+        _targets = settings.ViaLeader ? [leader] : nodes;
     }
 
     protected override ValueTask CallAsync(LoadOperation operation, int caller, int key)
     {
-        var entrance = _entrances[caller % _entrances.Length];
+        var target = _targets[caller % _targets.Length];
         return operation switch
         {
-            LoadOperation.Put => ProposeAsync(entrance, new Put(Key(key), _value)),
-            LoadOperation.Txn => ProposeAsync(entrance, UpdateOf(Key(key))),
-            LoadOperation.RangeLocal => ReadAsync(entrance, Key(key), EndOf(key), Consistency.Local),
-            _ => ReadAsync(entrance, Key(key), EndOf(key), Consistency.Linearizable),
+            LoadOperation.Put => ProposeAsync(target, new Put(Key(key), _value)),
+            LoadOperation.Txn => ProposeAsync(target, UpdateOf(Key(key))),
+            LoadOperation.RangeLocal => ReadAsync(target, Key(key), EndOf(key), Consistency.Local),
+            _ => ReadAsync(target, Key(key), EndOf(key), Consistency.Linearizable),
         };
     }
 
@@ -59,9 +59,9 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
         [new TxnOperation { Range = new RangeQuery(key, default) }]);
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask ProposeAsync(KvorumNode entrance, Command command)
+    private async ValueTask ProposeAsync(KvorumNode target, Command command)
     {
-        var result = await entrance.ProposeAsync(command, settings.CallTimeout, CancellationToken.None)
+        var result = await target.ProposeAsync(command, settings.CallTimeout, CancellationToken.None)
             .ConfigureAwait(false);
         if (result.Status != CommandStatus.Ok)
         {
@@ -71,10 +71,10 @@ internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) :
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
     private async ValueTask ReadAsync(
-        KvorumNode entrance, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end, Consistency consistency)
+        KvorumNode target, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end, Consistency consistency)
     {
         var query = new RangeQuery(key, end);
-        var result = await entrance.ReadAsync(query, consistency, settings.CallTimeout, CancellationToken.None)
+        var result = await target.ReadAsync(query, consistency, settings.CallTimeout, CancellationToken.None)
             .ConfigureAwait(false);
         if (result.Status != CommandStatus.Ok || result.Rows.Count == 0)
         {

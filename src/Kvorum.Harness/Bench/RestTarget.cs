@@ -19,7 +19,7 @@ internal sealed class RestTarget : AsyncTarget, IDisposable
         : base(settings.Keys)
     {
         _bases = [.. endpoints.Select(url => new Uri(url, "/v1/kv/"))];
-        _value = Filling.Value(settings.ValueBytes);
+        _value = KeyPreloader.Value(settings.ValueBytes);
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,

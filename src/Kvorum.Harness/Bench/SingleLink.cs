@@ -9,7 +9,7 @@ namespace Kvorum.Harness.Bench;
 internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoint, token)
 {
     private readonly GrpcStream _stream = new();
-    private byte[] _answer = [];
+    private byte[] _response = [];
     private string? _failure;
 
     /// <summary>Encodes a message with its gRPC header.</summary>
@@ -22,20 +22,20 @@ internal sealed class SingleLink(Uri endpoint, string? token) : GrpcLink(endpoin
 
     /// <summary>Makes a call and waits for its response.</summary>
     /// <returns>Null on success; otherwise the error.</returns>
-    public string? Call(GrpcPath method, IMessage request, out byte[] answer)
+    public string? Call(GrpcPath method, IMessage request, out byte[] response)
     {
-        _answer = [];
+        _response = [];
         Begin(_stream, method, Encode(request), isLast: true);
         while (Calls > 0)
         {
             Exchange();
         }
 
-        answer = _answer;
+        response = _response;
         return _failure;
     }
 
-    protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message) => _answer = message.ToArray();
+    protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message) => _response = message.ToArray();
 
     protected override void OnEnd(GrpcStream stream, string? reset) => _failure = reset ?? stream.Failure;
 }

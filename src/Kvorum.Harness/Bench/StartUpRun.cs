@@ -24,7 +24,7 @@ internal static class StartUpRun
     {
         var target = new NodeTarget(cluster, settings);
         var emptyBytes = HeapBytes();
-        var fill = await Filling.FillAsync(target, settings, pauses, cancel).ConfigureAwait(false);
+        var fill = await KeyPreloader.FillAsync(target, settings, pauses, cancel).ConfigureAwait(false);
         await AllEqualAsync(cluster, cancel).ConfigureAwait(false);
         var heapBytes = (HeapBytes() - emptyBytes) / LocalCluster.Nodes;
         var engineBytes = cluster.Running.Max(node => node.Status.EngineBytes);

@@ -11,22 +11,22 @@ namespace Kvorum.Harness.Bench;
 /// </summary>
 internal sealed class WatchLoad(
     IReadOnlyList<Uri> endpoints, string? token, int connections, int watchers, ReadOnlyMemory<byte> key, byte[] value,
-    Stage stage)
+    LoadControl stage)
 {
     private const int StampBytes = 16;
 
-    private static readonly TimeSpan HearingMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan DeliveryTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the waiting writer checks whether the measurement is over.</summary>
-    private static readonly TimeSpan GlancePeriod = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Tally[] _tallies = [.. Enumerable.Range(0, connections + 1).Select(_ => new Tally())];
-    private readonly object _hearing = new();
+    private readonly object _allReceived = new();
 
     /// <summary>
     /// The number of watchers that have not received the last put or, initially, their watch's confirmation.
     /// </summary>
-    private int _deaf;
+    private int _pending;
 
     /// <summary>The unique prefix of the current put's value.</summary>
     private volatile byte[] _stamp = [];
@@ -36,7 +36,7 @@ internal sealed class WatchLoad(
 
     public (Task Ended, IReadOnlyList<Tally> Tallies) Start()
     {
-        _deaf = watchers;
+        _pending = watchers;
         Task[] threads =
         [
             StartThread(Write, _tallies[^1]),
@@ -74,13 +74,13 @@ internal sealed class WatchLoad(
         var path = new GrpcPath("/etcdserverpb.KV/Put");
         for (var number = 0; !stage.IsOver; number++)
         {
-            var deaf = WaitForAll();
-            if (deaf > 0)
+            var pending = WaitForAll();
+            if (pending > 0)
             {
-                _tallies[^1].RecordFailure($"event not received within {HearingMax.TotalSeconds} s", deaf);
+                _tallies[^1].RecordFailure($"event not received within {DeliveryTimeout.TotalSeconds} s", pending);
             }
 
-            Volatile.Write(ref _deaf, watchers);
+            Volatile.Write(ref _pending, watchers);
             var stamp = Encoding.ASCII.GetBytes($"event-{number:D10}");
             request.Value = ByteString.CopyFrom([.. stamp, .. value.AsSpan(Math.Min(StampBytes, value.Length))]);
             Volatile.Write(ref _began, Stopwatch.GetTimestamp());
@@ -95,18 +95,18 @@ internal sealed class WatchLoad(
         _ = link.Call(path, request, out _);
     }
 
-    private void Hear(Tally tally, bool isEvent)
+    private void OnReceived(Tally tally, bool isEvent)
     {
         if (isEvent && stage.IsMeasuring)
         {
             tally.Record(Stopwatch.GetElapsedTime(Volatile.Read(ref _began)));
         }
 
-        if (Interlocked.Decrement(ref _deaf) == 0)
+        if (Interlocked.Decrement(ref _pending) == 0)
         {
-            lock (_hearing)
+            lock (_allReceived)
             {
-                Monitor.Pulse(_hearing);
+                Monitor.Pulse(_allReceived);
             }
         }
     }
@@ -118,15 +118,16 @@ internal sealed class WatchLoad(
     private int WaitForAll()
     {
         var began = Stopwatch.GetTimestamp();
-        lock (_hearing)
+        lock (_allReceived)
         {
-            while (Volatile.Read(ref _deaf) > 0 && !stage.IsOver && Stopwatch.GetElapsedTime(began) < HearingMax)
+            while (Volatile.Read(ref _pending) > 0 && !stage.IsOver
+                && Stopwatch.GetElapsedTime(began) < DeliveryTimeout)
             {
-                Monitor.Wait(_hearing, GlancePeriod);
+                Monitor.Wait(_allReceived, PollInterval);
             }
         }
 
-        return stage.IsOver ? 0 : Volatile.Read(ref _deaf);
+        return stage.IsOver ? 0 : Volatile.Read(ref _pending);
     }
 
     /// <summary>One connection with the streams of its watchers.</summary>
@@ -155,7 +156,7 @@ internal sealed class WatchLoad(
             var isEvent = stream.Messages > 1;
             if (!isEvent || message.IndexOf(load._stamp) >= 0)
             {
-                load.Hear(tally, isEvent);
+                load.OnReceived(tally, isEvent);
             }
         }
 

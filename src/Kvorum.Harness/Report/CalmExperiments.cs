@@ -19,10 +19,10 @@ internal static class CalmExperiments
     public static async Task OneLeaderAsync(Trial trial)
     {
         var begun = trial.Now;
-        trial.Did("All nodes are polled until they agree on the leader.");
+        trial.RecordAction("All nodes are polled until they agree on the leader.");
         var leader = await trial.LeaderAsync().ConfigureAwait(false);
         trial.Figure("Time until all agreed", Trial.Seconds(trial.Now - begun));
-        trial.Did("The nodes are observed for a while.");
+        trial.RecordAction("The nodes are observed for a while.");
         var reports = await trial.Watch.UntilAsync(
             _ => trial.Now - begun >= Trial.QuietTime, 2 * Trial.QuietTime, trial.Cancel).ConfigureAwait(false)
             ?? throw await trial.EndedAsync("a response from every node").ConfigureAwait(false);
@@ -70,7 +70,7 @@ internal static class CalmExperiments
                 }
             }
 
-            return new WriteAnswer(WriteOutcome.Acknowledged, "");
+            return new WriteResponse(WriteOutcome.Acknowledged, "");
         }).ConfigureAwait(false);
     }
 
@@ -81,17 +81,17 @@ internal static class CalmExperiments
         var writer = trial.Nodes[0];
         var acknowledged = 0;
         using var over = new CancellationTokenSource();
-        trial.Did($"A client writes 1, 2, 3, … to {writer} while others read from the remaining nodes.");
+        trial.RecordAction($"A client writes 1, 2, 3, … to {writer} while others read from the remaining nodes.");
         var readers = trial.Nodes.Skip(1).Select(ReadAsync).ToArray();
         for (var begun = trial.Now; trial.Now - begun < Trial.QuietTime;)
         {
             var number = (acknowledged + 1).ToString(CultureInfo.InvariantCulture);
-            var answer = await trial.Cluster.PutAsync(writer, key, number, trial.Cancel).ConfigureAwait(false);
-            if (answer.Outcome is not WriteOutcome.Acknowledged)
+            var response = await trial.Cluster.PutAsync(writer, key, number, trial.Cancel).ConfigureAwait(false);
+            if (response.Outcome is not WriteOutcome.Acknowledged)
             {
                 await over.CancelAsync().ConfigureAwait(false);
                 await Task.WhenAll(readers).ConfigureAwait(false);
-                throw new TrialEndedException($"an acknowledged write on {writer}", answer.Reason);
+                throw new TrialEndedException($"an acknowledged write on {writer}", response.Reason);
             }
 
             Volatile.Write(ref acknowledged, acknowledged + 1);
@@ -136,7 +136,7 @@ internal static class CalmExperiments
         trial.Expect(
             $"Within {Trial.Seconds(SpreadMax)} the commit index is the same everywhere.",
             equal is null
-                ? await trial.PictureAsync().ConfigureAwait(false)
+                ? await trial.DescribeNodesAsync().ConfigureAwait(false)
                 : Trial.Text($"{equal.Values.First().CommitIndex} on every node, after {Trial.Seconds(begun.Elapsed)}"),
             equal is not null);
     }
@@ -144,18 +144,18 @@ internal static class CalmExperiments
     /// <summary>
     /// Runs an action, and expects it to raise every index on every node by the given number of entries.
     /// </summary>
-    private static async Task ExpectRiseAsync(Trial trial, ulong entries, string what, Func<Task<WriteAnswer>> act)
+    private static async Task ExpectRiseAsync(Trial trial, ulong entries, string what, Func<Task<WriteResponse>> act)
     {
         for (var attempt = 1; ; attempt++)
         {
             await trial.LeaderAsync().ConfigureAwait(false);
             await trial.SettledAsync().ConfigureAwait(false);
             var before = await StatusAsync(trial).ConfigureAwait(false);
-            trial.Did($"{what}.");
-            var answer = await act().ConfigureAwait(false);
-            if (answer.Outcome is not WriteOutcome.Acknowledged)
+            trial.RecordAction($"{what}.");
+            var response = await act().ConfigureAwait(false);
+            if (response.Outcome is not WriteOutcome.Acknowledged)
             {
-                throw new TrialEndedException($"{what}: done", answer.Reason);
+                throw new TrialEndedException($"{what}: done", response.Reason);
             }
 
             await trial.SettledAsync().ConfigureAwait(false);
@@ -163,7 +163,7 @@ internal static class CalmExperiments
             var hasNewTerm = after.Values.Any(status => status.Term != before.Values.First().Term);
             if (hasNewTerm && attempt < TriesMax)
             {
-                trial.Did("A new leader appended an entry during the measurement; repeating it.");
+                trial.RecordAction("A new leader appended an entry during the measurement; repeating it.");
                 continue;
             }
 

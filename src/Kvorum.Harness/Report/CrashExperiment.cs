@@ -11,7 +11,7 @@ internal static class CrashExperiment
     {
         var before = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting(keepsTrying: true);
-        trial.Did("One client per node writes, retrying unacknowledged writes on the next node.");
+        trial.RecordAction("One client per node writes, retrying unacknowledged writes on the next node.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         var allDown = trial.Watch.UntilAsync(
@@ -20,7 +20,7 @@ internal static class CrashExperiment
         trial.Expect(
             "No node responds.",
             await allDown.ConfigureAwait(false) is not null
-                ? "none does" : await trial.PictureAsync().ConfigureAwait(false),
+                ? "none does" : await trial.DescribeNodesAsync().ConfigureAwait(false),
             await allDown.ConfigureAwait(false) is not null);
 
         var downAt = trial.Now;

@@ -28,8 +28,8 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     public async Task PartitionAsync(IReadOnlyList<IReadOnlyList<string>> groups, CancellationToken cancel)
     {
         _isSplit = true;
-        var answer = await _lab.PartitionAsync(groups, lasts: null, cancel).ConfigureAwait(false);
-        _partition = NodeResponse.Read<LabFault>(answer).Id;
+        var response = await _lab.PartitionAsync(groups, duration: null, cancel).ConfigureAwait(false);
+        _partition = NodeResponse.Read<LabFault>(response).Id;
     }
 
     public async Task ReconnectAsync(CancellationToken cancel)
@@ -56,7 +56,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
         {
             try
             {
-                await _lab.DoAsync(node, "kill", lasts: null, cancel).ConfigureAwait(false);
+                await _lab.DoAsync(node, "kill", duration: null, cancel).ConfigureAwait(false);
             }
             catch (KvorumUnavailableException)
             {
@@ -92,7 +92,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
     {
         foreach (var node in nodes)
         {
-            await _lab.DoAsync(node, action, lasts: null, cancel).ConfigureAwait(false);
+            await _lab.DoAsync(node, action, duration: null, cancel).ConfigureAwait(false);
         }
     }
 

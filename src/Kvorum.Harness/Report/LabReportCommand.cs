@@ -40,7 +40,7 @@ internal static class LabReportCommand
             var chosen = Chosen(parsed.GetValue(only));
             var settings = new ReportSettings(
                 PathArgument.Read("DIR", parsed.GetRequiredValue(directory)), chosen, scripts);
-            var endpoints = common.Client.Endpoints(parsed, LabOptions.EndpointsUsual);
+            var endpoints = common.Client.Endpoints(parsed, LabOptions.DefaultEndpoints);
             var timeout = common.Client.Timeout(parsed);
             var run = new ReportRun(settings, urls => common.Client.Open(parsed, urls, timeout));
             var format = common.Format(parsed);

@@ -12,7 +12,7 @@ internal static class LeaderExperiments
     {
         var old = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting();
-        trial.Did("Every node receives ten writes per second.");
+        trial.RecordAction("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         var others = trial.Nodes.Where(node => node != old.Name).ToArray();
@@ -20,7 +20,7 @@ internal static class LeaderExperiments
         await trial.StopAsync(old.Name).ConfigureAwait(false);
         var leader = await trial.LeaderAsync(others, above: old.Term).ConfigureAwait(false);
         var electedAt = trial.Now;
-        trial.Did($"{leader.Name} leads in term {leader.Term}.");
+        trial.RecordAction($"{leader.Name} leads in term {leader.Term}.");
         trial.Expect(
             "The others elect a new leader, in a higher term.",
             Trial.Text($"{leader.Name} in term {leader.Term}, after {old.Name} in term {old.Term}"),
@@ -66,7 +66,7 @@ internal static class LeaderExperiments
     {
         var leader = await trial.LeaderAsync().ConfigureAwait(false);
         var writer = trial.StartWriting();
-        trial.Did("Every node receives ten writes per second.");
+        trial.RecordAction("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         // Stop as many followers as the cluster tolerates, and then the leader.
@@ -116,15 +116,15 @@ internal static class LeaderExperiments
             acknowledged == 0 && writes.Count > 0);
         var slowest = writes.Select(write => write.Ended - write.Begun).DefaultIfEmpty().Max();
         trial.Expect(
-            $"Each response arrives within {Trial.Seconds(TestCluster.AnswerMax)}.",
+            $"Each response arrives within {Trial.Seconds(TestCluster.ResponseTimeout)}.",
             $"the slowest after {Trial.Seconds(slowest)}",
-            slowest < TestCluster.AnswerMax && writes.Count > 0);
+            slowest < TestCluster.ResponseTimeout && writes.Count > 0);
     }
 
     /// <summary>Waits long enough for an election to show, and expects the leader and term to be unchanged.</summary>
     public static async Task ExpectNoElectionAsync(Trial trial, NodeReport leader)
     {
-        trial.Did($"All nodes are watched for {Trial.Seconds(Trial.QuietTime)}.");
+        trial.RecordAction($"All nodes are watched for {Trial.Seconds(Trial.QuietTime)}.");
         await Task.Delay(Trial.QuietTime, trial.Cancel).ConfigureAwait(false);
         var reports = await trial.Watch.UntilAsync(_ => true, Trial.LeaderMax, trial.Cancel).ConfigureAwait(false)
             ?? throw await trial.EndedAsync("a response from every node").ConfigureAwait(false);
@@ -138,11 +138,11 @@ internal static class LeaderExperiments
 
     private static async Task RequireAsync(Trial trial, string node, string key, string value)
     {
-        var answer = await trial.Cluster.PutAsync(node, key, value, trial.Cancel).ConfigureAwait(false);
-        trial.Did($"A client writes {value} to {node}.");
-        if (answer.Outcome is not WriteOutcome.Acknowledged)
+        var response = await trial.Cluster.PutAsync(node, key, value, trial.Cancel).ConfigureAwait(false);
+        trial.RecordAction($"A client writes {value} to {node}.");
+        if (response.Outcome is not WriteOutcome.Acknowledged)
         {
-            throw new TrialEndedException($"an acknowledged write on {node}", answer.Reason);
+            throw new TrialEndedException($"an acknowledged write on {node}", response.Reason);
         }
     }
 

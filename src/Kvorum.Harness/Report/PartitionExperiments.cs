@@ -21,14 +21,14 @@ internal static class PartitionExperiments
         var minority = Side(trial, old.Name, (trial.Nodes.Count - 1) / 2);
         var majority = trial.Nodes.Except(minority).ToArray();
         var writer = trial.StartWriting();
-        trial.Did("Every node receives ten writes per second.");
+        trial.RecordAction("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         await trial.PartitionAsync(minority, majority).ConfigureAwait(false);
         var splitAt = trial.Now;
         var leader = await trial.LeaderAsync(majority, above: old.Term).ConfigureAwait(false);
         trial.Figure("Time to a new leader", Trial.Seconds(trial.Now - splitAt));
-        trial.Did(Trial.Text($"{leader.Name} leads the majority in term {leader.Term}."));
+        trial.RecordAction(Trial.Text($"{leader.Name} leads the majority in term {leader.Term}."));
         await WriteOnBothSidesAsync(trial, writer, minority, majority, splitAt).ConfigureAwait(false);
         trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
 
@@ -49,7 +49,7 @@ internal static class PartitionExperiments
         var majority = Side(trial, leader.Name, trial.Nodes.Count - ((trial.Nodes.Count - 1) / 2));
         var minority = trial.Nodes.Except(majority).ToArray();
         var writer = trial.StartWriting();
-        trial.Did("Every node receives ten writes per second.");
+        trial.RecordAction("Every node receives ten writes per second.");
         await Task.Delay(CalmTime, trial.Cancel).ConfigureAwait(false);
 
         await trial.PartitionAsync(majority, minority).ConfigureAwait(false);
@@ -70,8 +70,8 @@ internal static class PartitionExperiments
     {
         var old = await trial.LeaderAsync().ConfigureAwait(false);
         var others = trial.Nodes.Where(node => node != old.Name).ToArray();
-        var writes = new List<LonelyWrite>();
-        trial.Did($"{old.Name}, the leader, receives writes continuously.");
+        var writes = new List<IsolatedLeaderWrite>();
+        trial.RecordAction($"{old.Name}, the leader, receives writes continuously.");
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: false, Task.Delay(CalmTime, trial.Cancel))
             .ConfigureAwait(false);
         var split = trial.PartitionAsync([old.Name], others);
@@ -83,10 +83,11 @@ internal static class PartitionExperiments
         await WriteUntilAsync(trial, old.Name, writes, isCutOff: true, tail).ConfigureAwait(false);
         var report = (await tail.ConfigureAwait(false))?[old.Name]
             ?? throw await trial.EndedAsync($"uncommitted entries on {old.Name}").ConfigureAwait(false);
-        trial.Did($"The log of {old.Name} ends at {report.LastLogIndex}; its commit index is {report.CommitIndex}.");
+        trial.RecordAction(
+            $"The log of {old.Name} ends at {report.LastLogIndex}; its commit index is {report.CommitIndex}.");
 
         var leader = await trial.LeaderAsync(others, above: old.Term).ConfigureAwait(false);
-        trial.Did($"{leader.Name} leads the others in term {leader.Term}.");
+        trial.RecordAction($"{leader.Name} leads the others in term {leader.Term}.");
         var kept = await trial.Cluster.PutAsync(others[0], KeptKey(trial), "yes", trial.Cancel).ConfigureAwait(false);
         trial.Expect(
             "The others accept a write meanwhile.",
@@ -96,13 +97,13 @@ internal static class PartitionExperiments
     }
 
     private static async Task WriteUntilAsync(
-        Trial trial, string node, List<LonelyWrite> writes, bool isCutOff, Task end)
+        Trial trial, string node, List<IsolatedLeaderWrite> writes, bool isCutOff, Task end)
     {
         while (!end.IsCompleted)
         {
             var item = $"w{writes.Count + 1}";
-            var answer = trial.Cluster.AppendAsync(node, LostKey(trial), item, idempotencyKey: null, trial.Cancel);
-            writes.Add(new LonelyWrite(item, isCutOff, answer));
+            var response = trial.Cluster.AppendAsync(node, LostKey(trial), item, idempotencyKey: null, trial.Cancel);
+            writes.Add(new IsolatedLeaderWrite(item, isCutOff, response));
             await Task.Delay(HurryInterval, trial.Cancel).ConfigureAwait(false);
         }
 
@@ -118,10 +119,10 @@ internal static class PartitionExperiments
 
     /// <param name="uncommitted">How many entries the old leader had in its log beyond the committed ones.</param>
     private static async Task ExpectDiscardAsync(
-        Trial trial, string old, long uncommitted, IReadOnlyCollection<LonelyWrite> writes)
+        Trial trial, string old, long uncommitted, IReadOnlyCollection<IsolatedLeaderWrite> writes)
     {
-        var answers = await Task.WhenAll(writes.Select(write => write.Answer)).ConfigureAwait(false);
-        var acknowledged = writes.Zip(answers)
+        var responses = await Task.WhenAll(writes.Select(write => write.Answer)).ConfigureAwait(false);
+        var acknowledged = writes.Zip(responses)
             .Where(write => write.Second.Outcome is WriteOutcome.Acknowledged).Select(write => write.First).ToArray();
         var late = acknowledged.Count(write => write.IsCutOff);
         trial.Expect(
@@ -174,5 +175,5 @@ internal static class PartitionExperiments
         [.. trial.Nodes.Where(other => other != node).Take(count - 1).Append(node).Order(StringComparer.Ordinal)];
 
     /// <summary>A write to a leader that is being cut off.</summary>
-    private sealed record LonelyWrite(string Item, bool IsCutOff, Task<WriteAnswer> Answer);
+    private sealed record IsolatedLeaderWrite(string Item, bool IsCutOff, Task<WriteResponse> Answer);
 }

@@ -80,10 +80,11 @@ internal static class ReportText
         text.AppendLine(CultureInfo.InvariantCulture, $"## {experiment.Number}. {experiment.Title}").AppendLine();
         text.AppendLine(CultureInfo.InvariantCulture, $"**Question.** {experiment.Question}").AppendLine();
         text.AppendLine("**What was done.**").AppendLine();
-        for (var i = 0; i < result.Deeds.Count; i++)
+        for (var i = 0; i < result.Actions.Count; i++)
         {
             text.AppendLine(
-                CultureInfo.InvariantCulture, $"{i + 1}. {Trial.Seconds(result.Deeds[i].At)}: {result.Deeds[i].Text}");
+                CultureInfo.InvariantCulture,
+                $"{i + 1}. {Trial.Seconds(result.Actions[i].At)}: {result.Actions[i].Text}");
         }
 
         text.AppendLine().AppendLine(

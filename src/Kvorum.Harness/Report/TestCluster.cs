@@ -21,13 +21,13 @@ internal enum WriteOutcome
 
 /// <summary>The response to a write.</summary>
 /// <param name="Reason">The error message; empty if the write was acknowledged.</param>
-internal readonly record struct WriteAnswer(WriteOutcome Outcome, string Reason);
+internal readonly record struct WriteResponse(WriteOutcome Outcome, string Reason);
 
 /// <summary>Sends requests to individual nodes of the cluster under test, without failover.</summary>
 internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<string, Uri> urls)
 {
     /// <summary>The client's timeout, which exceeds a node's default request timeout of 5 s.</summary>
-    public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(8);
+    public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan SeeMax = TimeSpan.FromMilliseconds(500);
 
@@ -38,25 +38,25 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
 
     /// <summary>Fetches a node's status from <c>GET /</c>.</summary>
     public Task<NodeReport> SeeAsync(string node, CancellationToken cancel) =>
-        NodeQuestion.AskAsync(client, urls[node], SeeMax, cancel);
+        NodeStatusQuery.AskAsync(client, urls[node], SeeMax, cancel);
 
     /// <summary>Fetches a node's <c>GET /admin/status</c>.</summary>
     /// <exception cref="TrialEndedException">The request failed.</exception>
     public async Task<AdminStatus> StatusAsync(string node, CancellationToken cancel)
     {
         var attempt = await SendAsync(node, HttpMethod.Get, "/admin/status", null, null, cancel).ConfigureAwait(false);
-        return attempt.Answer is { IsSuccess: true } answer
-            ? AdminStatus.Parse(answer.Text)
+        return attempt.Response is { IsSuccess: true } response
+            ? AdminStatus.Parse(response.Text)
             : throw new TrialEndedException($"GET /admin/status of {node}", attempt.Problem);
     }
 
     /// <summary>Sets a key to a list with one item.</summary>
-    public Task<WriteAnswer> PutAsync(string node, string key, string value, CancellationToken cancel) =>
+    public Task<WriteResponse> PutAsync(string node, string key, string value, CancellationToken cancel) =>
         WriteAsync(node, key, "PUT", new JsonArray((JsonNode)value), idempotencyKey: null, cancel);
 
     /// <summary>Adds a text to the list under a key.</summary>
     /// <param name="idempotencyKey">An optional key with which a retried write takes effect only once.</param>
-    public Task<WriteAnswer> AppendAsync(
+    public Task<WriteResponse> AppendAsync(
         string node, string key, string item, string? idempotencyKey, CancellationToken cancel) =>
         WriteAsync(node, key, "APPEND", item, idempotencyKey, cancel);
 
@@ -67,10 +67,10 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
     {
         var path = $"/v1/kv/{Uri.EscapeDataString(key)}{(isLocal ? "?consistency=local" : "")}";
         var attempt = await SendAsync(node, HttpMethod.Get, path, null, null, cancel).ConfigureAwait(false);
-        return attempt.Answer switch
+        return attempt.Response switch
         {
             { Status: NotFoundStatus } => null,
-            { IsSuccess: true } answer => ListIn(answer.Body),
+            { IsSuccess: true } response => ListIn(response.Body),
             _ => throw new TrialEndedException(
                 $"a read of {key} on {node}", attempt.Problem),
         };
@@ -90,7 +90,7 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
         return [.. document.RootElement.EnumerateArray().Select(item => item.GetString() ?? "")];
     }
 
-    private async Task<WriteAnswer> WriteAsync(
+    private async Task<WriteResponse> WriteAsync(
         string node, string key, string type, JsonNode value, string? idempotencyKey, CancellationToken cancel)
     {
         var body = new JsonObject { ["type"] = type, ["value"] = value };
@@ -98,9 +98,9 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
         var attempt = await SendAsync(node, HttpMethod.Post, path, body, idempotencyKey, cancel).ConfigureAwait(false);
         return attempt switch
         {
-            { Answer: { IsSuccess: true } } => new WriteAnswer(WriteOutcome.Acknowledged, ""),
-            { Outcome: not AttemptOutcome.Unknown } => new WriteAnswer(WriteOutcome.Refused, attempt.Problem),
-            _ => new WriteAnswer(WriteOutcome.Unknown, attempt.Problem),
+            { Response: { IsSuccess: true } } => new WriteResponse(WriteOutcome.Acknowledged, ""),
+            { Outcome: not AttemptOutcome.Unknown } => new WriteResponse(WriteOutcome.Refused, attempt.Problem),
+            _ => new WriteResponse(WriteOutcome.Unknown, attempt.Problem),
         };
     }
 
@@ -108,6 +108,6 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
         string node, HttpMethod method, string path, JsonNode? body, string? idempotencyKey, CancellationToken cancel)
     {
         var call = new RestRequest(method, path, body) { IdempotencyKey = idempotencyKey };
-        return client.SendToAsync(urls[node], call, AnswerMax, cancel);
+        return client.SendToAsync(urls[node], call, ResponseTimeout, cancel);
     }
 }

@@ -121,24 +121,26 @@ internal sealed class TestWriter
         var idempotencyKey = _keepsTrying ? $"{key}-{item}" : null;
         var place = _cluster.Names.ToList().IndexOf(node);
         var mayBeApplied = false;
-        WriteAnswer answer;
+        WriteResponse response;
         while (true)
         {
             var to = _cluster.Names[place++ % _cluster.Names.Count];
-            answer = await _cluster.AppendAsync(to, key, item, idempotencyKey, _cancel).ConfigureAwait(false);
-            if (answer.Outcome is WriteOutcome.Acknowledged || !_keepsTrying || stop.IsCancellationRequested)
+            response = await _cluster.AppendAsync(to, key, item, idempotencyKey, _cancel).ConfigureAwait(false);
+            if (response.Outcome is WriteOutcome.Acknowledged || !_keepsTrying || stop.IsCancellationRequested)
             {
                 break;
             }
 
-            mayBeApplied |= answer.Outcome is WriteOutcome.Unknown;
+            mayBeApplied |= response.Outcome is WriteOutcome.Unknown;
             await Task.Delay(Interval, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        var outcome = answer.Outcome is WriteOutcome.Refused && mayBeApplied ? WriteOutcome.Unknown : answer.Outcome;
+        var outcome = response.Outcome is WriteOutcome.Refused && mayBeApplied
+            ? WriteOutcome.Unknown
+            : response.Outcome;
         lock (_lock)
         {
-            _writes.Add(new TestWrite(node, key, item, begun, _clock.Elapsed, outcome, answer.Reason));
+            _writes.Add(new TestWrite(node, key, item, begun, _clock.Elapsed, outcome, response.Reason));
         }
     }
 }

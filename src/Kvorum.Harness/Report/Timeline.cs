@@ -69,7 +69,7 @@ internal sealed class Timeline
         _svg.AppendLine(Style);
         Add($"""<rect class="page" width="960" height="{height}"/>""");
         DrawSplits();
-        DrawDeeds();
+        DrawActions();
         DrawAxis();
         for (var i = 0; i < _result.Lanes.Count; i++)
         {
@@ -137,12 +137,12 @@ internal sealed class Timeline
     }
 
     /// <summary>Draws a vertical line for each step, numbered as in the report's text.</summary>
-    private void DrawDeeds()
+    private void DrawActions()
     {
         var last = double.MinValue;
-        for (var i = 0; i < _result.Deeds.Count; i++)
+        for (var i = 0; i < _result.Actions.Count; i++)
         {
-            var x = X(_result.Deeds[i].At);
+            var x = X(_result.Actions[i].At);
             Add($"""<path class="deed" d="M{x:0.#} {Top - 12}V{_bottom}"/>""");
             last = Math.Max(x - 3, last + 15); // Keep the labels of nearly simultaneous steps from overlapping.
             AddText(last, Top - 16, "small", (i + 1).ToString(CultureInfo.InvariantCulture));
@@ -173,7 +173,7 @@ internal sealed class Timeline
         $"{node}: {span.Role} in term {span.Term}, {Trial.Seconds(span.From)} to {Trial.Seconds(span.To)}";
 
     /// <summary>The possible labels of a span, longest first. The first that fits is used.</summary>
-    private static string[] WordsOf(RoleSpan span) => span.Role is "stopped" or NodeWatch.Unreachable
+    private static string[] WordsOf(RoleSpan span) => span.Role is "stopped" or RoleMonitor.Unreachable
         ? [span.Role]
         : [$"{span.Role}, term {span.Term}", $"term {span.Term}", $"{span.Term}"];
 

@@ -8,7 +8,7 @@ namespace Kvorum.Harness.Report;
 internal sealed record Expectation(string Expected, string Seen, bool IsMet);
 
 /// <summary>A step that an experiment performed, with its time.</summary>
-internal sealed record Deed(TimeSpan At, string Text);
+internal sealed record ExperimentAction(TimeSpan At, string Text);
 
 /// <summary>A period in which the network was partitioned.</summary>
 /// <param name="To">The end; null while the partition lasts.</param>
@@ -33,7 +33,7 @@ internal sealed class Trial : IAsyncDisposable
 
     private readonly IFaultDriver _faults;
     private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private readonly List<Deed> _deeds = [];
+    private readonly List<ExperimentAction> _actions = [];
     private readonly List<Expectation> _expectations = [];
     private readonly List<(string Name, string Value)> _figures = [];
     private readonly List<Split> _splits = [];
@@ -48,7 +48,7 @@ internal sealed class Trial : IAsyncDisposable
         _faults = faults;
         Prefix = prefix;
         Cancel = cancel;
-        Watch = new NodeWatch(cluster, _clock);
+        Watch = new RoleMonitor(cluster, _clock);
     }
 
     public TestCluster Cluster { get; }
@@ -59,12 +59,12 @@ internal sealed class Trial : IAsyncDisposable
 
     public CancellationToken Cancel { get; }
 
-    public NodeWatch Watch { get; }
+    public RoleMonitor Watch { get; }
 
     /// <summary>The time since the experiment began.</summary>
     public TimeSpan Now => _clock.Elapsed;
 
-    public IReadOnlyList<Deed> Deeds => _deeds;
+    public IReadOnlyList<ExperimentAction> Actions => _actions;
 
     public IReadOnlyList<Expectation> Expectations => _expectations;
 
@@ -83,7 +83,7 @@ internal sealed class Trial : IAsyncDisposable
     /// <summary>Formats text with the invariant culture.</summary>
     public static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
-    public void Did(string text) => _deeds.Add(new Deed(Now, text));
+    public void RecordAction(string text) => _actions.Add(new ExperimentAction(Now, text));
 
     public void Expect(string expected, string seen, bool isMet) =>
         _expectations.Add(new Expectation(expected, seen, isMet));
@@ -98,40 +98,40 @@ internal sealed class Trial : IAsyncDisposable
     {
         _splits.Add(new Split(Now, null, groups)); // Record it first, so that a partly applied one is healed too.
         await _faults.PartitionAsync(groups, Cancel).ConfigureAwait(false);
-        Did($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
+        RecordAction($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
     }
 
     public async Task ReconnectAsync()
     {
         await _faults.ReconnectAsync(Cancel).ConfigureAwait(false);
         _splits[^1] = _splits[^1] with { To = Now };
-        Did("The partition is healed.");
+        RecordAction("The partition is healed.");
     }
 
     public async Task StopAsync(params string[] nodes)
     {
-        Did($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} stopped.");
+        RecordAction($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} stopped.");
         _stopped.UnionWith(nodes);
         await _faults.StopAsync(nodes, Cancel).ConfigureAwait(false);
     }
 
     public async Task StartAsync(params string[] nodes)
     {
-        Did($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} started again.");
+        RecordAction($"{Names(nodes)} {(nodes.Length == 1 ? "is" : "are")} started again.");
         await _faults.StartAsync(nodes, Cancel).ConfigureAwait(false);
         _stopped.ExceptWith(nodes);
     }
 
     public async Task KillAsync(params string[] nodes)
     {
-        Did($"The processes of {Names(nodes)} are killed.");
+        RecordAction($"The processes of {Names(nodes)} are killed.");
         _killed.UnionWith(nodes);
         await _faults.KillAsync(nodes, Cancel).ConfigureAwait(false);
     }
 
     public async Task ReviveAsync(params string[] nodes)
     {
-        Did($"{Names(nodes)} are started again.");
+        RecordAction($"{Names(nodes)} are started again.");
         await _faults.ReviveAsync(nodes, Cancel).ConfigureAwait(false);
         _killed.ExceptWith(nodes);
     }
@@ -174,14 +174,14 @@ internal sealed class Trial : IAsyncDisposable
 
     /// <summary>Creates the exception for a wait that timed out, with the nodes' current states.</summary>
     public async Task<TrialEndedException> EndedAsync(string expected) =>
-        new(expected, await PictureAsync().ConfigureAwait(false));
+        new(expected, await DescribeNodesAsync().ConfigureAwait(false));
 
     /// <summary>Describes the current role, term, leader and commit index of every node.</summary>
-    public async Task<string> PictureAsync()
+    public async Task<string> DescribeNodesAsync()
     {
         var reports = await Task.WhenAll(Nodes.Select(node => Cluster.SeeAsync(node, Cancel))).ConfigureAwait(false);
         return string.Join("; ", Nodes.Zip(reports, (node, report) => report.Problem is not null
-            ? $"{node} {NodeWatch.Unreachable}"
+            ? $"{node} {RoleMonitor.Unreachable}"
             : $"{node} {report.State.ToLowerInvariant()} in term {report.Term}, leader {report.Leader ?? "none"}, "
                 + $"committed {report.CommitIndex}"));
     }

@@ -10,7 +10,7 @@ internal sealed record TrialResult
 
     public required TimeSpan Lasted { get; init; }
 
-    public required IReadOnlyList<Deed> Deeds { get; init; }
+    public required IReadOnlyList<ExperimentAction> Actions { get; init; }
 
     public required IReadOnlyList<Expectation> Expectations { get; init; }
 
@@ -58,7 +58,7 @@ internal sealed record TrialResult
         {
             Experiment = experiment,
             Lasted = trial.Now,
-            Deeds = [.. trial.Deeds],
+            Actions = [.. trial.Actions],
             Expectations = [.. trial.Expectations],
             Figures = [.. trial.Figures],
             Splits = [.. trial.Splits],

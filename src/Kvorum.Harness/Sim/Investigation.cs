@@ -8,9 +8,9 @@ namespace Kvorum.Harness.Sim;
 /// <param name="directory">Where the files go.</param>
 /// <param name="workers">The number of parallel runs during shrinking.</param>
 /// <param name="scenario">Name or file of the scenario that ran instead of a seed.</param>
-/// <param name="wishes">The command-line options that overrode the seed's settings.</param>
+/// <param name="replayOptions">The command-line options that overrode the seed's settings.</param>
 internal sealed class Investigation(
-    string directory, bool isShrinking, int workers, string? scenario = null, string wishes = "")
+    string directory, bool isShrinking, int workers, string? scenario = null, string replayOptions = "")
 {
     /// <summary>The time limit for shrinking.</summary>
     private static readonly TimeSpan ShrinkMax = TimeSpan.FromMinutes(1);
@@ -45,7 +45,7 @@ internal sealed class Investigation(
     }
 
     private string Replay(string seed) =>
-        scenario is null ? $"kvorum sim --seed {seed}{wishes}" : $"kvorum sim --scenario {scenario}";
+        scenario is null ? $"kvorum sim --seed {seed}{replayOptions}" : $"kvorum sim --scenario {scenario}";
 
     /// <summary>Returns the failing history check's verdict, or wraps a violated invariant in one.</summary>
     private static Verdict VerdictOf(SimResult result)

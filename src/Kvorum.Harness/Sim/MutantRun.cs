@@ -38,7 +38,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
                 break; // An interrupted search is inconclusive.
             }
 
-            DemandInnocence(verdict);
+            EnsurePassesWithoutMutant(verdict);
             rows.Add((mutant, verdict, clock.Elapsed));
             if (format == OutputFormat.Table)
             {
@@ -64,7 +64,7 @@ internal sealed class MutantRun(ulong seed, long? seedsMax, TimeSpan? timeMax, i
     /// <summary>
     /// Throws if the seed also fails without the seeded bug, because it has then found a different bug.
     /// </summary>
-    private static void DemandInnocence(MutantVerdict verdict)
+    private static void EnsurePassesWithoutMutant(MutantVerdict verdict)
     {
         if (verdict.Seed is { } found && Simulation.Run(Simulation.Plan(found)).Violation is { } own)
         {

@@ -10,11 +10,12 @@ namespace Kvorum.Harness.Sim;
 /// </summary>
 /// <param name="seed">The first seed to try for each bug.</param>
 /// <param name="directory">The directory for the shrunk scenarios; null to write none.</param>
-/// <param name="isForMuseum">
+/// <param name="mustPassWithoutMutant">
 /// Whether to accept only plans that pass without the bug. Runs are then serial, because the active bug is
 /// process-wide.
 /// </param>
-internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, string? directory, bool isForMuseum)
+internal sealed class ShrinkRun(
+    ulong seed, int workers, TimeSpan timeMax, string? directory, bool mustPassWithoutMutant)
 {
     /// <returns>The exit code: success if every plan reached the target size in time.</returns>
     public int Run(string? only, CancellationToken cancel)
@@ -57,12 +58,12 @@ internal sealed class ShrinkRun(ulong seed, int workers, TimeSpan timeMax, strin
         var clock = Stopwatch.StartNew();
         bool IsOver() => clock.Elapsed > timeMax || cancel.IsCancellationRequested;
         Func<SimPlan, long, SimResult> run = Simulation.RunUntil;
-        if (isForMuseum)
+        if (mustPassWithoutMutant)
         {
             run = (wanted, end) => RunBoth(mutant, rule, wanted, end);
         }
 
-        var shrinker = new Shrinker(run, IsOver, workers: isForMuseum ? 1 : workers);
+        var shrinker = new Shrinker(run, IsOver, workers: mustPassWithoutMutant ? 1 : workers);
         var small = shrinker.Shrink(failure);
         var seconds = clock.Elapsed.TotalSeconds;
         var faults = small.Plan.Faults.Count;

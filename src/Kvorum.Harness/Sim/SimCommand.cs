@@ -97,7 +97,7 @@ internal static class SimCommand
 
         var investigation = new Investigation(
             options.Directory(parsed), !parsed.GetValue(KeepLarge), options.Workers(parsed), parsed.GetValue(Scenario),
-            Wishes(parsed));
+            ReplayOptions(parsed));
         using var trace = TraceFile.Open(parsed.GetValue(Trace), count, parsed.GetValue(Scenario));
         var workers = count == 1 ? 1 : options.Workers(parsed);
         var failuresMax = (int)(SimOptions.Number(parsed, FailuresMax, int.MaxValue) ?? 1);
@@ -134,7 +134,7 @@ internal static class SimCommand
         parsed.GetValue(WindowsDisk) ? plan with { Settings = plan.Settings with { HasWindowsDisk = true } } : plan;
 
     /// <summary>Formats the options that must be repeated to reproduce a seed's run.</summary>
-    private static string Wishes(ParseResult parsed) => string.Concat(
+    private static string ReplayOptions(ParseResult parsed) => string.Concat(
         new[] { Nodes, Rate }.Where(option => parsed.GetValue(option) is not null)
             .Select(option => $" {option.Name} {parsed.GetValue(option)}"))
         + (parsed.GetValue(WindowsDisk) ? $" {WindowsDisk.Name}" : "");

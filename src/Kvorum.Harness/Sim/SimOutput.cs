@@ -27,7 +27,7 @@ internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, s
             + $"{SimProgress.Text((long)Speed(totals, elapsed))}x real time on {workers} threads");
         Line("operations", $"{SimProgress.Text(totals.Operations)} checked, {SimProgress.Text(totals.Events)} events");
         Line("faults", $"{SimProgress.Text(totals.Injected.Values.Sum())}: {Names(totals.Injected)}");
-        Line("coverage", $"{totals.Marks.Count} reached: {Names(totals.Marks)}");
+        Line("coverage", $"{totals.CoverageCounts.Count} reached: {Names(totals.CoverageCounts)}");
         Line("safe halts", SimProgress.Text(totals.SafeHalts));
         Line("hash", $"{totals.Hash:x16}");
         foreach (var finding in findings)
@@ -87,7 +87,7 @@ internal sealed class SimOutput(ulong firstSeed, int runsPerSeed, int workers, s
             ["safe_halts"] = totals.SafeHalts,
             ["hash"] = $"{totals.Hash:x16}",
             ["faults"] = totals.Injected.ToJson(count => count.Key, count => count.Value),
-            ["marks"] = totals.Marks.ToJson(count => count.Key, count => count.Value),
+            ["marks"] = totals.CoverageCounts.ToJson(count => count.Key, count => count.Value),
             ["violations"] = findings.Select(Json).ToJson(),
         });
 

@@ -19,7 +19,7 @@ internal sealed class SimProgress : IDisposable
     private readonly ProgressLine _line;
     private readonly Timer _timer;
     private readonly Lock _lock = new();
-    private int _told;
+    private int _reported;
     private bool _isOver;
 
     public SimProgress(SeedSweep sweep, string what, long? seedsWanted, TimeSpan? timeMax)
@@ -30,7 +30,7 @@ internal sealed class SimProgress : IDisposable
         _timeMax = timeMax;
         _line = new ProgressLine(() => $"{Bar()}{Line()}");
         var every = ProgressLine.IsShown ? OnTerminal : InFile;
-        _timer = new Timer(_ => Look(), null, every, every);
+        _timer = new Timer(_ => ReportProgress(), null, every, every);
     }
 
     public TimeSpan Elapsed => _clock.Elapsed;
@@ -81,11 +81,11 @@ internal sealed class SimProgress : IDisposable
         var faults = Text(totals.Injected.Values.Sum());
         var time = Text(totals.SimulatedSeconds);
         return $"{_what}: {seeds} seeds, {time} simulated, {Text((long)speed)}x real time, {faults} faults, "
-            + $"{totals.Marks.Count} coverage points, {totals.Failures.Count} violations";
+            + $"{totals.CoverageCounts.Count} coverage points, {totals.Failures.Count} violations";
     }
 
     /// <summary>Prints new failures while the sweep runs, and a progress line if there is no bar.</summary>
-    private void Look()
+    private void ReportProgress()
     {
         var failures = _sweep.Totals.Failures;
         lock (_lock)
@@ -95,16 +95,16 @@ internal sealed class SimProgress : IDisposable
                 return;
             }
 
-            for (; _told < failures.Count; _told++)
+            for (; _reported < failures.Count; _reported++)
             {
-                var violation = failures[_told].Violation!; // Every failure has a violation.
-                _line.Say(
-                    $"{_what}: seed {failures[_told].Plan.Seed} breaks {violation.Rule}: {violation.Explanation}");
+                var violation = failures[_reported].Violation!; // Every failure has a violation.
+                _line.PrintLine(
+                    $"{_what}: seed {failures[_reported].Plan.Seed} breaks {violation.Rule}: {violation.Explanation}");
             }
 
             if (!ProgressLine.IsShown)
             {
-                _line.Say(Line());
+                _line.PrintLine(Line());
             }
         }
     }

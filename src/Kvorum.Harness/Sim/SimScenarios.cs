@@ -13,10 +13,10 @@ internal static class SimScenarios
     /// <summary>Prints the name and title of each built-in scenario.</summary>
     public static void Print()
     {
-        var width = Museum.Names.Max(name => name.Length);
-        foreach (var name in Museum.Names)
+        var width = RegressionScenarios.Names.Max(name => name.Length);
+        foreach (var name in RegressionScenarios.Names)
         {
-            Console.WriteLine($"{name.PadRight(width)}  {Museum.Load(name).Title}");
+            Console.WriteLine($"{name.PadRight(width)}  {RegressionScenarios.Load(name).Title}");
         }
     }
 
@@ -29,8 +29,8 @@ internal static class SimScenarios
         nameOrFile = PathArgument.Read("--scenario", nameOrFile);
         if (!File.Exists(nameOrFile))
         {
-            return Museum.Names.Contains(nameOrFile)
-                ? Museum.Load(nameOrFile).Plan
+            return RegressionScenarios.Names.Contains(nameOrFile)
+                ? RegressionScenarios.Load(nameOrFile).Plan
                 : throw new UsageException(
                     $"--scenario: expected a file or a name from 'kvorum sim --list', found '{nameOrFile}'");
         }

@@ -14,7 +14,7 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     private static readonly TimeSpan ResponseMax = TimeSpan.FromSeconds(1);
 
     private readonly HashSet<string> _diagnosed = [];
-    private NodeLook[] _before = [];
+    private NodeProbeResult[] _before = [];
     private IReadOnlyList<Finding> _findings = [];
 
     /// <summary>How long the diagnosis of this round's fault took; null if it was not awaited.</summary>
@@ -79,7 +79,7 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     {
         var view = await ClusterView.AskAsync(
             cluster.Client, [.. cluster.Nodes.Select(node => node.ClientUrl)], ResponseMax, cancel);
-        NodeLook[] now = [.. view.Nodes.Select(node => new NodeLook(node, null, null))];
+        NodeProbeResult[] now = [.. view.Nodes.Select(node => new NodeProbeResult(node, null, null))];
         _findings = Diagnosis.Of(Checkup.Of(_before, now, view.Membership, 0));
         _before = now;
         return view;

@@ -32,9 +32,11 @@ internal static class HistoryCheck
     /// <param name="revision">The last revision of the previous round.</param>
     public static Verdict Run(IReadOnlyList<Operation> history, long revision)
     {
-        IJudge[] judges =
-            [new TotalOrderJudge(revision), new LinearizabilityJudge(), new AppendJudge(), new ListAppendJudge()];
-        var verdicts = judges.Select(judge => judge.Judge(history)).Append(FindMissingEvent(history)).ToList();
+        IHistoryChecker[] checkers =
+        [
+            new TotalOrderChecker(revision), new LinearizabilityChecker(), new AppendChecker(), new ListAppendChecker(),
+        ];
+        var verdicts = checkers.Select(checker => checker.Check(history)).Append(FindMissingEvent(history)).ToList();
         return verdicts.Find(verdict => verdict.Kind is VerdictKind.Violation)
             ?? verdicts.Find(verdict => verdict.Kind is VerdictKind.Undecided)
             ?? verdicts[0];

@@ -100,7 +100,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         ExpectExit(node);
         (isGraceful ? (Action)node.Terminate : node.Kill)();
         await Eventually.TrueAsync($"{node.Name} to exit", () => !node.IsRunning, cancel);
-        if (isGraceful && node.HowItEnded != LocalNode.EndOf(0))
+        if (isGraceful && node.ExitDescription != LocalNode.DescribeExit(0))
         {
             throw Crash(node);
         }
@@ -159,7 +159,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
     }
 
     private static AnomalyException Crash(LocalNode node) =>
-        new("crash", $"{node.Name} exited ({node.HowItEnded}):\n{string.Join('\n', node.LogTail.TakeLast(5))}");
+        new("crash", $"{node.Name} exited ({node.ExitDescription}):\n{string.Join('\n', node.LogTail.TakeLast(5))}");
 
     /// <summary>
     /// Finds an aligned block of free ports. Its first port stays bound, so that other runs skip the block even while a

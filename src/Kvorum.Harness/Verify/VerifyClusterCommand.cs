@@ -54,9 +54,9 @@ internal sealed class VerifyClusterCommand : Command
         await using (var cluster = new ProcessCluster(settings, nodes))
         {
             using var progress = ProgressLine.Bar("verifying", () => statistics.Elapsed / settings.Duration);
-            progress.Say($"{settings.CommandLine}\nNodes: {ProcessCluster.UrlsOf(cluster.Nodes)}");
+            progress.PrintLine($"{settings.CommandLine}\nNodes: {ProcessCluster.UrlsOf(cluster.Nodes)}");
             run = new VerifyRun(settings, cluster, statistics, abort);
-            failure = await run.RunAsync(progress.Say);
+            failure = await run.RunAsync(progress.PrintLine);
         }
 
         var gaps = string.Join(", ", Coverage.Gaps(settings, statistics));
@@ -114,7 +114,7 @@ internal sealed class VerifyClusterCommand : Command
         var engineName = parsed.GetValue(_engine)?.ToLowerInvariant();
         Require(engineName is null or "memory" or EngineChoice.RocksDbName, _engine, "memory or rocksdb", engineName);
         var engine = engineName is EngineChoice.RocksDbName ? EngineKind.RocksDb : EngineKind.Memory;
-        EngineChoice.DemandInstalled(engine);
+        EngineChoice.EnsureInstalled(engine);
 
         var list = parsed.GetValue(_faults);
         var faults = list is null or "all" ? FaultSchedule.Faults : list.Split(',', StringSplitOptions.TrimEntries);

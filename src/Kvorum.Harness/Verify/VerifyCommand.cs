@@ -21,7 +21,7 @@ internal static class VerifyCommand
             CreateSimulation(),
             CreateDeterminism(),
             CreateMutants(),
-            CreateJudges(),
+            CreateCheckerValidation(),
             CreateShrinking(),
             new VerifyClusterCommand(),
         };
@@ -52,12 +52,12 @@ internal static class VerifyCommand
     /// <summary>Whether the sweep reached all expected coverage counters. Prints the missed ones.</summary>
     private static bool HasSeenAll(SweepTotals totals)
     {
-        var missed = ExpectedMarks.MissedBy(totals);
+        var missed = ExpectedCoverage.MissedBy(totals);
         if (missed.Count > 0)
         {
             Console.Error.WriteLine(
-                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedMarks.All.Count} coverage points, "
-                + $"but missed: {string.Join(", ", missed)}.");
+                $"{SimProgress.Text(totals.Seeds)} seeds should reach all {ExpectedCoverage.All.Count} coverage "
+                + $"points, but missed: {string.Join(", ", missed)}.");
         }
 
         return missed.Count == 0;
@@ -101,7 +101,7 @@ internal static class VerifyCommand
     }
 
     /// <summary>Creates the command that validates the history checkers.</summary>
-    private static Command CreateJudges()
+    private static Command CreateCheckerValidation()
     {
         var options = new SimOptions();
         var histories = SimOptions.Optional(
@@ -111,8 +111,9 @@ internal static class VerifyCommand
             "Test each history checker against brute force and planted anomalies.");
         options.AddSeedTo(command);
         command.Add(histories);
-        command.SetAction((parsed, _) => Interruption.RunAsync(stop => new JudgeRun(
-            options.Seed(parsed), SimOptions.Number(parsed, histories, JudgeRun.HistoriesMax) ?? JudgeHistories)
+        command.SetAction((parsed, _) => Interruption.RunAsync(stop => new CheckerValidationRun(
+            options.Seed(parsed),
+            SimOptions.Number(parsed, histories, CheckerValidationRun.HistoriesMax) ?? JudgeHistories)
             .RunAsync(options.Format(parsed), stop)));
         return command;
     }

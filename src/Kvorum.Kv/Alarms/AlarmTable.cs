@@ -28,7 +28,7 @@ internal sealed class AlarmTable
     /// <summary>Whether a corruption alarm is active. Thread-safe.</summary>
     public bool IsCorrupt => _isCorrupt;
 
-    public bool IsQuiet => _alarms.Length == 0;
+    public bool IsEmpty => _alarms.Length == 0;
 
     public bool IsFull => _alarms.Length >= AlarmsMax;
 
@@ -37,7 +37,7 @@ internal sealed class AlarmTable
     public void Raise(Alarm alarm) =>
         Replace([.. _alarms.Append(alarm).OrderBy(item => item.Node).ThenBy(item => item.Kind)]);
 
-    public void Lift(Alarm alarm) => Replace([.. _alarms.Where(item => item != alarm)]);
+    public void Disarm(Alarm alarm) => Replace([.. _alarms.Where(item => item != alarm)]);
 
     public void Clear() => Replace([]);
 

@@ -101,7 +101,7 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
     }
 
     /// <summary>Drops expired tokens. If the table is still full, the user with the most tokens loses one.</summary>
-    public void MakeRoomForToken(long now)
+    public void EvictTokens(long now)
     {
         _state = Drop(_state, _byExpiry.TakeWhile(token => token.ExpiresAt < now));
         if (_state.TokenCount >= AuthLimits.TokensMax && _byUser.Values.MaxBy(tokens => tokens.Count) is { } most)

@@ -29,7 +29,7 @@ public sealed record Compact(long Revision) : Command
     {
         if (Revision <= kv.Revision)
         {
-            kv.Trims.Note(this);
+            kv.Trims.Record(this);
         }
 
         if (Revision <= kv.CompactedRevision)

@@ -58,7 +58,7 @@ public sealed record LeaseCheckpoint(IReadOnlyList<LeaseLeft> Leases, ulong Term
             if (kv.Term == Term && kv.FindLease(left.Id) is { } lease && lease.RenewedAt == left.RenewedAt
                 && left.Seconds > 0 && left.Seconds < lease.SecondsLeft)
             {
-                kv.Shorten(lease, left.Seconds);
+                kv.CheckpointLease(lease, left.Seconds);
                 count++;
             }
         }

@@ -35,10 +35,10 @@ public sealed record SetAlarm(Alarm Alarm, bool IsRaised) : Command
 
     internal override CommandResult Apply(KvTransaction kv)
     {
-        var stood = kv.Alarms.Contains(Alarm);
-        if (stood == IsRaised)
+        var wasActive = kv.Alarms.Contains(Alarm);
+        if (wasActive == IsRaised)
         {
-            return new CommandResult(CommandStatus.Ok, kv.Revision, stood ? 1 : 0);
+            return new CommandResult(CommandStatus.Ok, kv.Revision, wasActive ? 1 : 0);
         }
 
         if (IsRaised && kv.Alarms.IsFull)

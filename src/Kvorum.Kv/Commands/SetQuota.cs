@@ -20,8 +20,8 @@ public sealed record SetQuota(Quota Quota) : Command
     internal override CommandResult Apply(KvTransaction kv)
     {
         var existed = kv.Quotas.State.Contains(Quota);
-        var room = kv.ClusterVersion < ClusterVersion.Quotas ? 0 : Quota.CountMax - kv.Quotas.State.Count;
-        if (!existed && Quota.HasLimit && room == 0)
+        var space = kv.ClusterVersion < ClusterVersion.Quotas ? 0 : Quota.CountMax - kv.Quotas.State.Count;
+        if (!existed && Quota.HasLimit && space == 0)
         {
             return new CommandResult(CommandStatus.TooManyQuotas, kv.Revision);
         }

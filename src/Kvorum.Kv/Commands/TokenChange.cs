@@ -73,7 +73,7 @@ public sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 
                 return CommandStatus.UserEmpty;
             }
 
-            auth.MakeRoomForToken(Now);
+            auth.EvictTokens(Now);
             auth.SetToken(Digest, new AuthToken(sender.Name, ExpiresAt));
         }
 

@@ -13,7 +13,7 @@ internal sealed class TrimHistory
     /// <summary>Whether the entry being applied is a client's compaction that a trim has already covered.</summary>
     public bool IsAnticipated { get; set; }
 
-    public void Note(Compact compact)
+    public void Record(Compact compact)
     {
         IsAnticipated = !compact.IsTrim && compact.Revision > _requested && compact.Revision <= _trimmed;
         ref var newest = ref compact.IsTrim ? ref _trimmed : ref _requested;

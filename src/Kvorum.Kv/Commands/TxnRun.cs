@@ -171,7 +171,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             _growth?.AddWrite(put.Key, put.KeepsValue ? null : put.Value.Length);
             _replaced += put.TtlSeconds != 0 && Writer.HasOwnLease(put.Key.Span) ? 1 : 0;
             _grants += put.TtlSeconds != 0 ? 1 : 0;
-            return put.TtlSeconds != 0 && !Writer.HasRoomForLeases(_grants)
+            return put.TtlSeconds != 0 && !Writer.HasCapacityForLeases(_grants)
                 ? CommandStatus.TooManyLeases
                 : put.Check(Writer);
         }

@@ -63,8 +63,8 @@ internal static class LargeArray
         // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
         var limit = last.TotalAvailableMemoryBytes;
         var used = GC.GetTotalMemory(forceFullCollection: false) + length;
-        var room = limit - last.TotalCommittedBytes;
-        if (room - (used - SurvivorsOf(last)) > limit / 4)
+        var space = limit - last.TotalCommittedBytes;
+        if (space - (used - SurvivorsOf(last)) > limit / 4)
         {
             return;
         }
@@ -72,9 +72,9 @@ internal static class LargeArray
         var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);
         var background = GC.GetGCMemoryInfo(GCKind.Background);
         var survivors = SurvivorsOf(blocking.Index > background.Index ? blocking : background);
-        if (used - survivors > Math.Max(room / 2, limit / 32))
+        if (used - survivors > Math.Max(space / 2, limit / 32))
         {
-            var returnsMemory = room < limit / 16;
+            var returnsMemory = space < limit / 16;
             var mode = returnsMemory ? GCCollectionMode.Aggressive : GCCollectionMode.Forced;
             GC.Collect(GC.MaxGeneration, mode, blocking: true, compacting: returnsMemory);
         }

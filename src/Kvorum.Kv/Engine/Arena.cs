@@ -31,7 +31,7 @@ internal struct RowHead
     public RowKind Kind;
 
     /// <summary>Only the writer uses it.</summary>
-    public RowMarks Marks;
+    public RowFlags Flags;
 }
 
 internal enum RowKind : byte
@@ -45,7 +45,7 @@ internal enum RowKind : byte
 }
 
 [Flags]
-internal enum RowMarks : byte
+internal enum RowFlags : byte
 {
     None = 0,
 
@@ -224,8 +224,8 @@ internal sealed class Arena
     public void ReleaseRow(ulong address, long epoch)
     {
         ref var head = ref Head(address);
-        Invariant.Holds(head.Marks == RowMarks.None, "A row is dropped once, and not while it is queued.");
-        head.Marks = RowMarks.Dropped;
+        Invariant.Holds(head.Flags == RowFlags.None, "A row is dropped once, and not while it is queued.");
+        head.Flags = RowFlags.Dropped;
         var bytes = RowBytes(head.KeyLength, head.ValueLength);
         var chunk = (int)(address >> 32);
         ref var use = ref _uses[chunk];
@@ -304,7 +304,7 @@ internal sealed class Arena
                 var address = Address(chunk, use.Moved);
                 ref readonly var head = ref Head(address);
                 use.Moved += RowBytes(head.KeyLength, head.ValueLength);
-                if ((head.Marks & RowMarks.Dropped) == 0)
+                if ((head.Flags & RowFlags.Dropped) == 0)
                 {
                     return address;
                 }

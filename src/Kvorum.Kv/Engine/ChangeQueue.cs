@@ -100,9 +100,9 @@ internal sealed class ChangeQueue(Arena arena)
         {
             var row = RemoveFirst();
             ref var head = ref arena.Head(row);
-            if (head.Main < compacted && head.Marks == RowMarks.Queued)
+            if (head.Main < compacted && head.Flags == RowFlags.Queued)
             {
-                head.Marks = RowMarks.None;
+                head.Flags = RowFlags.None;
             }
             else
             {

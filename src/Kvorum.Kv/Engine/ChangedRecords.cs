@@ -9,7 +9,7 @@ internal sealed class ChangedRecords
 {
     public List<UInt128> Sessions { get; } = [];
 
-    public List<(UInt128 Client, ulong Sequence)> Answers { get; } = [];
+    public List<(UInt128 Client, ulong Sequence)> Responses { get; } = [];
 
     public List<long> Leases { get; } = [];
 
@@ -20,7 +20,7 @@ internal sealed class ChangedRecords
     public void Clear()
     {
         Sessions.Clear();
-        Answers.Clear();
+        Responses.Clear();
         Leases.Clear();
         LeasedKeys.Clear();
         HasAlarms = false;

@@ -13,7 +13,7 @@ internal sealed partial class KeyTree
         private readonly KeyTree _tree;
         private readonly bool _readsAhead;
         private LeafRows _rows;
-        private int _place;
+        private int _index;
         private int _count;
 
         /// <summary>The separator after the copied leaf; 0 after the last one.</summary>
@@ -29,11 +29,11 @@ internal sealed partial class KeyTree
         }
 
         /// <summary>The newest row of the current key.</summary>
-        public readonly ulong Row => _rows[_place];
+        public readonly ulong Row => _rows[_index];
 
         public bool MoveNext()
         {
-            for (_place++; _place >= _count; _place++)
+            for (_index++; _index >= _count; _index++)
             {
                 if (_next == 0)
                 {
@@ -41,7 +41,7 @@ internal sealed partial class KeyTree
                 }
 
                 CopyLeaf(_tree._arena.Key(_next));
-                for (var i = _place + 1; _readsAhead && i < _count; i++)
+                for (var i = _index + 1; _readsAhead && i < _count; i++)
                 {
                     _ = Volatile.Read(ref _tree._arena.Head(_rows[i]).Older);
                 }
@@ -65,8 +65,8 @@ internal sealed partial class KeyTree
             }
 
             _count = CountOf(header);
-            _place = _tree.FindInLeaf(node, header, start, out _) - 1;
-            for (var i = _place + 1; i < _count; i++)
+            _index = _tree.FindInLeaf(node, header, start, out _) - 1;
+            for (var i = _index + 1; i < _count; i++)
             {
                 _rows[i] = Volatile.Read(ref node[RowsAt + i]);
             }

@@ -10,7 +10,7 @@ internal sealed partial class KeyTree
 
     // The path of the last Locate: the node and the index chosen at each level. The leaf is at _depth.
     private readonly ulong[] _pathNodes = new ulong[DepthMax];
-    private readonly int[] _pathPlaces = new int[DepthMax];
+    private readonly int[] _pathIndexes = new int[DepthMax];
 
     // Scratch space for a node that is being rebuilt, with one extra slot for the overflow that causes a split.
     private readonly ulong[] _separators = new ulong[InnerMax + 1];
@@ -33,13 +33,13 @@ internal sealed partial class KeyTree
             _pathNodes[_depth] = address;
             if (IsLeaf(node[0]))
             {
-                _pathPlaces[_depth] = FindInLeaf(node, node[0], key, out _isLocated);
-                return _isLocated ? node[RowsAt + _pathPlaces[_depth]] : 0;
+                _pathIndexes[_depth] = FindInLeaf(node, node[0], key, out _isLocated);
+                return _isLocated ? node[RowsAt + _pathIndexes[_depth]] : 0;
             }
 
-            var place = FindChild(node, node[0], key);
-            _pathPlaces[_depth] = place;
-            address = node[ChildrenAt + place];
+            var index = FindChild(node, node[0], key);
+            _pathIndexes[_depth] = index;
+            address = node[ChildrenAt + index];
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed partial class KeyTree
     public void ReplaceLocated(ulong row)
     {
         Invariant.Holds(_isLocated, "Only a key in the tree has its row replaced.");
-        Volatile.Write(ref _arena.Node(_pathNodes[_depth])[RowsAt + _pathPlaces[_depth]], row);
+        Volatile.Write(ref _arena.Node(_pathNodes[_depth])[RowsAt + _pathIndexes[_depth]], row);
     }
 
     /// <summary>Inserts the key that <see cref="Locate"/> did not find, at the located position.</summary>
@@ -55,17 +55,17 @@ internal sealed partial class KeyTree
     {
         Invariant.Holds(!_isLocated, "Only a key not in the tree is inserted.");
         var node = _arena.Node(_pathNodes[_depth]);
-        var place = _pathPlaces[_depth];
+        var index = _pathIndexes[_depth];
         var header = node[0];
         var count = CountOf(header);
         if (count == LeafMax)
         {
-            SplitLeaf(node, place, row);
+            SplitLeaf(node, index, row);
             return;
         }
 
         var head = HeadOf(_arena.Key(row), PrefixOf(header));
-        if (place == count)
+        if (index == count)
         {
             // Appending in place is safe, because readers never look beyond the count, which is written last.
             node[HeadsAt + count] = head;
@@ -76,12 +76,12 @@ internal sealed partial class KeyTree
 
         var copyAddress = _arena.AllocateNode();
         var copy = _arena.Node(copyAddress);
-        node[HeadsAt..(HeadsAt + place)].CopyTo(copy[HeadsAt..]);
-        node[(HeadsAt + place)..(HeadsAt + count)].CopyTo(copy[(HeadsAt + place + 1)..]);
-        node[RowsAt..(RowsAt + place)].CopyTo(copy[RowsAt..]);
-        node[(RowsAt + place)..(RowsAt + count)].CopyTo(copy[(RowsAt + place + 1)..]);
-        copy[HeadsAt + place] = head;
-        copy[RowsAt + place] = row;
+        node[HeadsAt..(HeadsAt + index)].CopyTo(copy[HeadsAt..]);
+        node[(HeadsAt + index)..(HeadsAt + count)].CopyTo(copy[(HeadsAt + index + 1)..]);
+        node[RowsAt..(RowsAt + index)].CopyTo(copy[RowsAt..]);
+        node[(RowsAt + index)..(RowsAt + count)].CopyTo(copy[(RowsAt + index + 1)..]);
+        copy[HeadsAt + index] = head;
+        copy[RowsAt + index] = row;
         copy[0] = header + 1;
         ReplaceNode(_depth, copyAddress);
     }
@@ -91,10 +91,10 @@ internal sealed partial class KeyTree
     {
         Invariant.Holds(_isLocated, "Only a key in the tree is removed.");
         var node = _arena.Node(_pathNodes[_depth]);
-        var place = _pathPlaces[_depth];
+        var index = _pathIndexes[_depth];
         var count = CountOf(node[0]) - 1;
-        node[RowsAt..(RowsAt + place)].CopyTo(_items);
-        node[(RowsAt + place + 1)..(RowsAt + count + 1)].CopyTo(_items.AsSpan(place));
+        node[RowsAt..(RowsAt + index)].CopyTo(_items);
+        node[(RowsAt + index + 1)..(RowsAt + count + 1)].CopyTo(_items.AsSpan(index));
         if (count < LeafMergeBelow && _depth > 0 && TryMergeLeaf(count))
         {
             return;
@@ -103,7 +103,7 @@ internal sealed partial class KeyTree
         var copyAddress = _arena.AllocateNode();
         var copy = _arena.Node(copyAddress);
         node.CopyTo(copy);
-        node[(HeadsAt + place + 1)..(HeadsAt + count + 1)].CopyTo(copy[(HeadsAt + place)..]);
+        node[(HeadsAt + index + 1)..(HeadsAt + count + 1)].CopyTo(copy[(HeadsAt + index)..]);
         _items.AsSpan(0, count).CopyTo(copy[RowsAt..]);
         copy[0] = node[0] - 1;
         ReplaceNode(_depth, copyAddress);
@@ -118,14 +118,14 @@ internal sealed partial class KeyTree
         {
             var node = _arena.Node(address);
             Invariant.Holds(!IsLeaf(node[0]), "Every live separator is in an inner node.");
-            var place = FindChild(node, node[0], key);
-            if (place > 0 && node[SeparatorsAt + place] == from)
+            var index = FindChild(node, node[0], key);
+            if (index > 0 && node[SeparatorsAt + index] == from)
             {
-                Volatile.Write(ref node[SeparatorsAt + place], to);
+                Volatile.Write(ref node[SeparatorsAt + index], to);
                 return;
             }
 
-            address = node[ChildrenAt + place];
+            address = node[ChildrenAt + index];
         }
     }
 
@@ -142,24 +142,24 @@ internal sealed partial class KeyTree
         }
 
         var node = _arena.Node(link);
-        for (var place = 0; !IsLeaf(node[0]) && place < CountOf(node[0]); place++)
+        for (var index = 0; !IsLeaf(node[0]) && index < CountOf(node[0]); index++)
         {
-            MoveNodes(ref node[ChildrenAt + place], isReleased);
+            MoveNodes(ref node[ChildrenAt + index], isReleased);
         }
     }
 
     private static int CommonPrefix(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right) =>
         left.CommonPrefixLength(right);
 
-    private void SplitLeaf(Span<ulong> node, int place, ulong row)
+    private void SplitLeaf(Span<ulong> node, int index, ulong row)
     {
-        node.Slice(RowsAt, place).CopyTo(_items);
-        node[(RowsAt + place)..(RowsAt + LeafMax)].CopyTo(_items.AsSpan(place + 1));
-        _items[place] = row;
+        node.Slice(RowsAt, index).CopyTo(_items);
+        node[(RowsAt + index)..(RowsAt + LeafMax)].CopyTo(_items.AsSpan(index + 1));
+        _items[index] = row;
 
         // An insert at the end starts a new leaf instead of halving this one, so that sequential keys produce full
         // leaves.
-        var middle = place == LeafMax ? LeafMax : (LeafMax + 1) / 2;
+        var middle = index == LeafMax ? LeafMax : (LeafMax + 1) / 2;
         var separator = AddSeparator(_arena.Key(_items[middle - 1]), _arena.Key(_items[middle]));
         var left = BuildLeaf(_items.AsSpan(0, middle), LowFence(_depth), separator);
         var right = BuildLeaf(_items.AsSpan(middle, LeafMax + 1 - middle), separator, HighFence(_depth));
@@ -181,9 +181,9 @@ internal sealed partial class KeyTree
     {
         for (var above = level - 1; above >= 0; above--)
         {
-            if (_pathPlaces[above] > 0)
+            if (_pathIndexes[above] > 0)
             {
-                return _arena.Node(_pathNodes[above])[SeparatorsAt + _pathPlaces[above]];
+                return _arena.Node(_pathNodes[above])[SeparatorsAt + _pathIndexes[above]];
             }
         }
 
@@ -196,9 +196,9 @@ internal sealed partial class KeyTree
         for (var above = level - 1; above >= 0; above--)
         {
             var node = _arena.Node(_pathNodes[above]);
-            if (_pathPlaces[above] + 1 < CountOf(node[0]))
+            if (_pathIndexes[above] + 1 < CountOf(node[0]))
             {
-                return node[SeparatorsAt + _pathPlaces[above] + 1];
+                return node[SeparatorsAt + _pathIndexes[above] + 1];
             }
         }
 
@@ -213,9 +213,9 @@ internal sealed partial class KeyTree
         var address = _arena.AllocateNode();
         var node = _arena.Node(address);
         var prefix = PrefixBetween(lowFence, highFence);
-        for (var place = 0; place < rows.Length; place++)
+        for (var index = 0; index < rows.Length; index++)
         {
-            node[HeadsAt + place] = HeadOf(_arena.Key(rows[place]), prefix);
+            node[HeadsAt + index] = HeadOf(_arena.Key(rows[index]), prefix);
         }
 
         rows.CopyTo(node[RowsAt..]);
@@ -229,9 +229,9 @@ internal sealed partial class KeyTree
         var address = _arena.AllocateNode();
         var node = _arena.Node(address);
         var prefix = PrefixBetween(lowFence, highFence);
-        for (var place = 1; place < children.Length; place++)
+        for (var index = 1; index < children.Length; index++)
         {
-            node[HeadsAt + place] = HeadOf(_arena.Key(separators[place]), prefix);
+            node[HeadsAt + index] = HeadOf(_arena.Key(separators[index]), prefix);
         }
 
         separators.CopyTo(node[SeparatorsAt..]);
@@ -249,7 +249,7 @@ internal sealed partial class KeyTree
         }
         else
         {
-            Volatile.Write(ref _arena.Node(_pathNodes[level - 1])[ChildrenAt + _pathPlaces[level - 1]], address);
+            Volatile.Write(ref _arena.Node(_pathNodes[level - 1])[ChildrenAt + _pathIndexes[level - 1]], address);
         }
 
         _arena.Nodes.Retire(_pathNodes[level]);
@@ -267,13 +267,13 @@ internal sealed partial class KeyTree
 
         var above = level - 1;
         var node = _arena.Node(_pathNodes[above]);
-        var place = _pathPlaces[above];
-        var count = TakeInner(node, 0);
-        _separators.AsSpan(place + 1, count - place - 1).CopyTo(_separators.AsSpan(place + 2));
-        _items.AsSpan(place + 1, count - place - 1).CopyTo(_items.AsSpan(place + 2));
-        _items[place] = left;
-        _items[place + 1] = right;
-        _separators[place + 1] = separator;
+        var index = _pathIndexes[above];
+        var count = CopyInnerToScratch(node, 0);
+        _separators.AsSpan(index + 1, count - index - 1).CopyTo(_separators.AsSpan(index + 2));
+        _items.AsSpan(index + 1, count - index - 1).CopyTo(_items.AsSpan(index + 2));
+        _items[index] = left;
+        _items[index + 1] = right;
+        _separators[index + 1] = separator;
         count++;
         if (count <= InnerMax)
         {
@@ -282,7 +282,7 @@ internal sealed partial class KeyTree
         }
         else
         {
-            SplitInner(above, place + 2 == count ? count - 2 : count / 2);
+            SplitInner(above, index + 2 == count ? count - 2 : count / 2);
         }
 
         _arena.Nodes.Retire(_pathNodes[level]);
@@ -306,7 +306,7 @@ internal sealed partial class KeyTree
     /// <summary>
     /// Copies an inner node's separators and children into the scratch arrays, starting at the given index.
     /// </summary>
-    private int TakeInner(ReadOnlySpan<ulong> node, int at)
+    private int CopyInnerToScratch(ReadOnlySpan<ulong> node, int at)
     {
         var count = CountOf(node[0]);
         node.Slice(SeparatorsAt, count).CopyTo(_separators.AsSpan(at));
@@ -339,24 +339,24 @@ internal sealed partial class KeyTree
     }
 
     private ulong SeparatorBetween(int level, bool isRight) =>
-        _arena.Node(_pathNodes[level - 1])[SeparatorsAt + _pathPlaces[level - 1] + (isRight ? 1 : 0)];
+        _arena.Node(_pathNodes[level - 1])[SeparatorsAt + _pathIndexes[level - 1] + (isRight ? 1 : 0)];
 
     /// <summary>Chooses a sibling to merge with, such that the merged node is at most three quarters full.</summary>
     private bool TryChooseNeighbour(int level, int count, int countMax, out ulong neighbour, out bool isRight)
     {
         var parent = _arena.Node(_pathNodes[level - 1]);
-        var place = _pathPlaces[level - 1];
+        var index = _pathIndexes[level - 1];
         isRight = true;
         neighbour = 0;
-        if (place + 1 < CountOf(parent[0]))
+        if (index + 1 < CountOf(parent[0]))
         {
-            neighbour = parent[ChildrenAt + place + 1];
+            neighbour = parent[ChildrenAt + index + 1];
         }
 
-        if (place > 0 && (neighbour == 0 || count + CountOf(_arena.Node(neighbour)[0]) > countMax * 3 / 4))
+        if (index > 0 && (neighbour == 0 || count + CountOf(_arena.Node(neighbour)[0]) > countMax * 3 / 4))
         {
             isRight = false;
-            neighbour = parent[ChildrenAt + place - 1];
+            neighbour = parent[ChildrenAt + index - 1];
         }
 
         return neighbour != 0 && count + CountOf(_arena.Node(neighbour)[0]) <= countMax * 3 / 4;
@@ -365,12 +365,12 @@ internal sealed partial class KeyTree
     /// <summary>The bounding separators of the path's node after a merge with its sibling.</summary>
     private (ulong Low, ulong High) FencesWith(int level, bool isRight)
     {
-        var place = _pathPlaces[level - 1];
-        _pathPlaces[level - 1] = isRight ? place : place - 1;
+        var index = _pathIndexes[level - 1];
+        _pathIndexes[level - 1] = isRight ? index : index - 1;
         var low = LowFence(level);
-        _pathPlaces[level - 1] = isRight ? place + 1 : place;
+        _pathIndexes[level - 1] = isRight ? index + 1 : index;
         var high = HighFence(level);
-        _pathPlaces[level - 1] = place;
+        _pathIndexes[level - 1] = index;
         return (low, high);
     }
 
@@ -383,8 +383,8 @@ internal sealed partial class KeyTree
         _arena.Nodes.Retire(neighbour);
         var above = level - 1;
         var node = _arena.Node(_pathNodes[above]);
-        var removed = isRight ? _pathPlaces[above] + 1 : _pathPlaces[above];
-        var count = TakeInner(node, 0) - 1;
+        var removed = isRight ? _pathIndexes[above] + 1 : _pathIndexes[above];
+        var count = CopyInnerToScratch(node, 0) - 1;
         _separators.AsSpan(removed + 1, count - removed).CopyTo(_separators.AsSpan(removed));
         _items.AsSpan(removed + 1, count - removed).CopyTo(_items.AsSpan(removed));
         _items[removed - 1] = joined;
@@ -412,14 +412,14 @@ internal sealed partial class KeyTree
         var others = CountOf(node[0]);
         if (isRight)
         {
-            TakeInner(node, count);
+            CopyInnerToScratch(node, count);
             _separators[count] = between;
         }
         else
         {
             _separators.AsSpan(0, count).CopyTo(_separators.AsSpan(others));
             _items.AsSpan(0, count).CopyTo(_items.AsSpan(others));
-            TakeInner(node, 0);
+            CopyInnerToScratch(node, 0);
             _separators[others] = between;
         }
 

@@ -50,8 +50,8 @@ internal sealed partial class KeyTree
             var header = Volatile.Read(ref node[0]);
             if (IsLeaf(header))
             {
-                var place = FindInLeaf(node, header, key, out var isFound);
-                return isFound ? Volatile.Read(ref node[RowsAt + place]) : 0;
+                var index = FindInLeaf(node, header, key, out var isFound);
+                return isFound ? Volatile.Read(ref node[RowsAt + index]) : 0;
             }
 
             var child = FindChild(node, header, key);
@@ -107,9 +107,9 @@ internal sealed partial class KeyTree
         }
 
         ulong head = 0;
-        for (var place = prefixLength; place < prefixLength + sizeof(ulong); place++)
+        for (var index = prefixLength; index < prefixLength + sizeof(ulong); index++)
         {
-            head = (head << 8) | (place < key.Length ? key[place] : 0UL);
+            head = (head << 8) | (index < key.Length ? key[index] : 0UL);
         }
 
         return head;
@@ -124,17 +124,17 @@ internal sealed partial class KeyTree
     {
         var sought = new Vector<ulong>(head);
         var below = Vector<ulong>.Zero;
-        var place = 0;
-        for (; place <= heads.Length - Vector<ulong>.Count; place += Vector<ulong>.Count)
+        var index = 0;
+        for (; index <= heads.Length - Vector<ulong>.Count; index += Vector<ulong>.Count)
         {
             // LessThan sets a matching lane to all ones (-1), so subtracting it counts the match.
-            below -= Vector.LessThan(new Vector<ulong>(heads[place..]), sought);
+            below -= Vector.LessThan(new Vector<ulong>(heads[index..]), sought);
         }
 
         var count = (int)Vector.Sum(below);
-        for (; place < heads.Length; place++)
+        for (; index < heads.Length; index++)
         {
-            count += heads[place] < head ? 1 : 0;
+            count += heads[index] < head ? 1 : 0;
         }
 
         return count;

@@ -8,24 +8,24 @@ namespace Kvorum.Kv;
 /// </summary>
 /// <remarks>
 /// Rows carry revisions, so a view needs no copy: it skips rows above its revision. To keep the memory that it reads
-/// from being reused, a view pins a <see cref="Moment"/>. Released memory is reused only when no state published before
-/// the release is still pinned. src/Kvorum.Kv/DESIGN.md has the rationale and measurements.
+/// from being reused, a view pins a <see cref="PublishedState"/>. Released memory is reused only when no state
+/// published before the release is still pinned. src/Kvorum.Kv/DESIGN.md has the rationale and measurements.
 /// </remarks>
 public sealed class MemoryEngine : IDeltaEngine
 {
     private const long EmptyRevision = 1;
 
     /// <summary>The published states that views still pinned when a newer one was published, oldest first.</summary>
-    private readonly Queue<Moment> _held = new();
+    private readonly Queue<PublishedState> _pinned = new();
 
     private RowStore _store = new();
-    private Moment _newest;
+    private PublishedState _newest;
     private long _stagedCompacted;
     private long _bytesGoal = long.MaxValue;
 
     internal MemoryEngine()
     {
-        _newest = new Moment(_store, 1, LogIndex.Zero, EmptyRevision, 0, 0);
+        _newest = new PublishedState(_store, 1, LogIndex.Zero, EmptyRevision, 0, 0);
         _store.Tree.Epoch = _newest.Epoch;
     }
 
@@ -48,7 +48,7 @@ public sealed class MemoryEngine : IDeltaEngine
     /// <inheritdoc cref="RowScanner.Steps"/>
     internal long Steps => _store.Scanner.Steps;
 
-    private Moment Newest => Volatile.Read(ref _newest);
+    private PublishedState Newest => Volatile.Read(ref _newest);
 
     public static IEngine Create() => new MemoryEngine();
 
@@ -103,11 +103,11 @@ public sealed class MemoryEngine : IDeltaEngine
         else
         {
             _store.EndLoading(_stagedCompacted);
-            _held.Clear();
+            _pinned.Clear();
         }
 
         Invariant.Holds(_stagedCompacted <= revision, "The compacted revision is at most the published one.");
-        Enter(new Moment(_store, before.Epoch + 1, applied, revision, _stagedCompacted, _store.LiveKeys));
+        Enter(new PublishedState(_store, before.Epoch + 1, applied, revision, _stagedCompacted, _store.LiveKeys));
     }
 
     public bool DoMaintenance()
@@ -118,15 +118,15 @@ public sealed class MemoryEngine : IDeltaEngine
         }
 
         _store.Rows.BytesGoal = Volatile.Read(ref _bytesGoal);
-        EndHeld();
-        var oldest = _held.TryPeek(out var held) ? held : _newest;
+        RetireUnpinned();
+        var oldest = _pinned.TryPeek(out var held) ? held : _newest;
         var hasMore = _store.CompactSlice(oldest.Compacted, _newest.Epoch);
         hasMore |= !hasMore && _store.MoveSlice(_newest.Epoch);
-        if (_store.Rows.HasReleased && _held.Count == 0)
+        if (_store.Rows.HasReleased && _pinned.Count == 0)
         {
             // The next publish may be far off, so republish the state in a new epoch to reclaim the released memory
             // now.
-            Enter(new Moment(
+            Enter(new PublishedState(
                 _store, _newest.Epoch + 1, _newest.Applied, _newest.Revision, _newest.Compacted, _newest.KeyCount));
             // Moving rows may have been paused until that memory was reclaimed.
             hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal;
@@ -159,8 +159,8 @@ public sealed class MemoryEngine : IDeltaEngine
     public void Discard()
     {
         Clear();
-        _held.Clear();
-        Enter(new Moment(new RowStore(), _newest.Epoch + 1, Applied, Revision, CompactedRevision, KeyCount));
+        _pinned.Clear();
+        Enter(new PublishedState(new RowStore(), _newest.Epoch + 1, Applied, Revision, CompactedRevision, KeyCount));
     }
 
     public void Load(in Row row) => _store.Load(row.Key, row.Value, row.Header);
@@ -179,26 +179,26 @@ public sealed class MemoryEngine : IDeltaEngine
         Invariant.Holds(main > published, "A staged revision is above the published one.");
     }
 
-    private void Enter(Moment moment)
+    private void Enter(PublishedState state)
     {
         var before = _newest;
-        Volatile.Write(ref _newest, moment);
-        if (before.Store == moment.Store && !before.TryEnd())
+        Volatile.Write(ref _newest, state);
+        if (before.Store == state.Store && !before.TryRetire())
         {
-            _held.Enqueue(before);
+            _pinned.Enqueue(before);
         }
 
-        EndHeld();
+        RetireUnpinned();
     }
 
-    private void EndHeld()
+    private void RetireUnpinned()
     {
-        while (_held.TryPeek(out var oldest) && oldest.TryEnd())
+        while (_pinned.TryPeek(out var oldest) && oldest.TryRetire())
         {
-            _held.Dequeue();
+            _pinned.Dequeue();
         }
 
-        var openEpoch = _held.TryPeek(out var open) ? open.Epoch : _newest.Epoch;
+        var openEpoch = _pinned.TryPeek(out var open) ? open.Epoch : _newest.Epoch;
         _newest.Store.Rows.Reclaim(openEpoch);
         _newest.Store.Tree.Epoch = _newest.Epoch;
     }

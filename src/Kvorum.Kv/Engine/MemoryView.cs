@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Kv;
 
 /// <summary>A view of a <see cref="MemoryEngine"/>, which pins one published state and copies nothing.</summary>
-internal sealed class MemoryView(Moment moment) : IEngineView
+internal sealed class MemoryView(PublishedState state) : IEngineView
 {
-    private Moment? _moment = moment;
+    private PublishedState? _state = state;
 
     public LogIndex Applied => Open.Applied;
 
@@ -21,11 +21,11 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     /// </summary>
     public long SkippedKeys { get; private set; }
 
-    private Moment Open
+    private PublishedState Open
     {
         get
         {
-            var open = _moment;
+            var open = _state;
             ObjectDisposedException.ThrowIf(open is null, this);
             return open;
         }
@@ -138,12 +138,12 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         return completeTo;
     }
 
-    public void Dispose() => Interlocked.Exchange(ref _moment, null)?.Leave();
+    public void Dispose() => Interlocked.Exchange(ref _state, null)?.Leave();
 
     /// <summary>
     /// Whether a row survives compaction. At the compacted revision itself, only each key's last change does.
     /// </summary>
-    private static bool IsVisible(Moment open, ulong row)
+    private static bool IsVisible(PublishedState open, ulong row)
     {
         var store = open.Store;
         return store.Rows.Head(row).Main > open.Compacted
@@ -155,7 +155,8 @@ internal sealed class MemoryView(Moment moment) : IEngineView
     /// Collects the visible versions of a key, newest first. Compacted rows are omitted even if they are still in
     /// memory, because results must not depend on the progress of background compaction.
     /// </summary>
-    private static int Collect(Moment open, ulong newest, long fromRevision, long countMax, ref ulong[] versions)
+    private static int Collect(
+        PublishedState open, ulong newest, long fromRevision, long countMax, ref ulong[] versions)
     {
         var store = open.Store;
         var count = 0;
@@ -185,7 +186,7 @@ internal sealed class MemoryView(Moment moment) : IEngineView
         return count;
     }
 
-    private Moment Check(long atRevision)
+    private PublishedState Check(long atRevision)
     {
         var open = Open;
         ArgumentOutOfRangeException.ThrowIfGreaterThan(atRevision, open.Revision);

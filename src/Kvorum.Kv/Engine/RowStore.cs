@@ -111,7 +111,7 @@ internal sealed class RowStore
             {
                 var row = Changes.RemoveFirst();
                 var isSuperseding = IsSuperseding(row);
-                Rows.Head(row).Marks = RowMarks.None;
+                Rows.Head(row).Flags = RowFlags.None;
                 if (isSuperseding)
                 {
                     DropOlder(row, epoch);
@@ -183,7 +183,7 @@ internal sealed class RowStore
 
     private long MainAt(long position) => position < Changes.End ? Rows.Head(Changes[position]).Main : long.MaxValue;
 
-    private bool IsSuperseding(ulong row) => (Rows.Head(row).Marks & RowMarks.Superseding) != 0;
+    private bool IsSuperseding(ulong row) => (Rows.Head(row).Flags & RowFlags.Superseding) != 0;
 
     /// <summary>Adds a version of a key and returns the one before it.</summary>
     private ulong Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
@@ -202,7 +202,7 @@ internal sealed class RowStore
         head.ValueLength = value.Length;
         head.KeyLength = (ushort)key.Length;
         head.Kind = header.IsTombstone ? RowKind.Tombstone : isDelta ? RowKind.Delta : RowKind.Value;
-        head.Marks = RowMarks.Queued;
+        head.Flags = RowFlags.Queued;
         var body = Rows.Body(row);
         key.CopyTo(body);
         value.CopyTo(body[key.Length..]);
@@ -242,7 +242,7 @@ internal sealed class RowStore
         }
         else if (newest != 0 || header.IsTombstone)
         {
-            head.Marks |= RowMarks.Superseding;
+            head.Flags |= RowFlags.Superseding;
             _obsoleteBytes += BytesObsoletedBy(row);
         }
 
@@ -333,10 +333,10 @@ internal sealed class RowStore
             Tree.ReplaceLocated(to);
         }
 
-        if ((head.Marks & RowMarks.Queued) != 0)
+        if ((head.Flags & RowFlags.Queued) != 0)
         {
             Changes.Move(head, from, to);
-            head.Marks = RowMarks.None;
+            head.Flags = RowFlags.None;
         }
 
         Rows.ReleaseRow(from, epoch);

@@ -29,10 +29,10 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     /// <summary>All leases, sorted by id.</summary>
     public IEnumerable<Lease> All => _leases.Values;
 
-    public bool IsFull => Room <= 0;
+    public bool IsFull => RemainingCapacity <= 0;
 
     /// <summary>How many more leases fit.</summary>
-    public int Room => leasesMax - _leases.Count;
+    public int RemainingCapacity => leasesMax - _leases.Count;
 
     /// <summary>
     /// Whether a user may create this many leases. The last ninth of the table is the reserve of

@@ -74,9 +74,9 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             }
 
             var steps = completeTo is null ? long.MaxValue : skips / SkipsPerStep;
-            if (ContinueByKey(view, range, found, bytesMax, steps) is { } whole)
+            if (ContinueByKey(view, range, found, bytesMax, steps) is { } complete)
             {
-                return whole;
+                return complete;
             }
         }
     }
@@ -112,19 +112,19 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
         private readonly List<(KeyEvent Event, int Sub)> _events = [.. earlier.Select(static (one, sub) => (one, sub))];
         private long _bytes = earlier.Sum(static one => (long)one.Bytes);
-        private long _cutAbove = isByRevision ? bytesMax : 2L * bytesMax;
-        private long _cutFrom = long.MaxValue;
+        private long _truncateAbove = isByRevision ? bytesMax : 2L * bytesMax;
+        private long _truncatedFrom = long.MaxValue;
         private long _passedVersion;
         private int _passed;
 
         /// <summary>The key at which the next scan starts; null if none is needed.</summary>
         public byte[]? ResumeAt { get; set; }
 
-        public readonly bool IsFull => _cutFrom != long.MaxValue;
+        public readonly bool IsFull => _truncatedFrom != long.MaxValue;
 
         public bool Visit(in Row row)
         {
-            if (row.Header.Mod.Main >= _cutFrom)
+            if (row.Header.Mod.Main >= _truncatedFrom)
             {
                 _passed = row.Header.Version == _passedVersion + 1 ? _passed + 1 : 0;
                 _passedVersion = row.Header.Version;
@@ -140,9 +140,9 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             var found = KeyEvent.Of(row);
             _events.Add((found, row.Header.Mod.Sub));
             _bytes += found.Bytes;
-            if (_bytes > _cutAbove || _bytes - bytesMax > query.RevisionBytesMax)
+            if (_bytes > _truncateAbove || _bytes - bytesMax > query.RevisionBytesMax)
             {
-                Cut();
+                Truncate();
             }
 
             return true;
@@ -151,16 +151,16 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
         /// <param name="completeTo">The last revision of which the scan has visited every row.</param>
         public HistoryResult ToResult(long completeTo)
         {
-            Cut();
+            Truncate();
             return new HistoryResult(
                 [.. _events.Select(static one => one.Event).TakeWhile(one => one.Revision <= completeTo)],
-                Math.Min(completeTo, _cutFrom - 1))
+                Math.Min(completeTo, _truncatedFrom - 1))
             {
                 IsNextTooLarge = _events.Count == 0 && IsFull,
             };
         }
 
-        private void Cut()
+        private void Truncate()
         {
             _events.Sort(static (a, b) => a.Event.Revision != b.Event.Revision
                 ? a.Event.Revision.CompareTo(b.Event.Revision)
@@ -176,9 +176,9 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
                 }
 
                 // Drop the entire revision that exceeds the limit, and all later ones.
-                _cutFrom = _events[i].Event.Revision;
+                _truncatedFrom = _events[i].Event.Revision;
                 var from = i;
-                while (from > 0 && _events[from - 1].Event.Revision == _cutFrom)
+                while (from > 0 && _events[from - 1].Event.Revision == _truncatedFrom)
                 {
                     bytes -= _events[from].Event.Bytes;
                     from--;
@@ -191,7 +191,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
             // A single revision may exceed the limit. Raise the threshold, to avoid sorting again for each of its rows.
             _bytes = bytes;
-            _cutAbove = Math.Max(2L * bytesMax, 2 * bytes);
+            _truncateAbove = Math.Max(2L * bytesMax, 2 * bytes);
         }
     }
 }

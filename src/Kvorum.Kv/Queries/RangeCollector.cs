@@ -27,7 +27,7 @@ internal struct RangeCollector : IRowVisitor
     /// <summary>
     /// The first dropped row in sort order. Every row that sorts after it is dropped too, however small.
     /// </summary>
-    private KeyValue? _firstCut;
+    private KeyValue? _firstDropped;
 
     public RangeCollector(RangeQuery query, ResponseBudget budget)
     {
@@ -62,7 +62,7 @@ internal struct RangeCollector : IRowVisitor
     {
         if (_isSorted)
         {
-            SortAndCut();
+            SortAndTruncate();
             if (_query.KeysOnly && SortsByValue)
             {
                 DropValues();
@@ -106,7 +106,7 @@ internal struct RangeCollector : IRowVisitor
         }
 
         var copy = Copy(row);
-        if (_firstCut is { } cut && Order(copy, cut) > 0)
+        if (_firstDropped is { } cut && Order(copy, cut) > 0)
         {
             return;
         }
@@ -115,7 +115,7 @@ internal struct RangeCollector : IRowVisitor
         _rows.Add(copy);
         if (_isSorted && (_rows.Count > 2L * _limit || !_budget.Fits(_rows.Count / 2, _bytes / 2)))
         {
-            SortAndCut();
+            SortAndTruncate();
         }
     }
 
@@ -125,7 +125,7 @@ internal struct RangeCollector : IRowVisitor
         return KeyValue.Of(row, value);
     }
 
-    private void SortAndCut()
+    private void SortAndTruncate()
     {
         _rows.Sort(Order);
         var kept = 0;
@@ -145,7 +145,7 @@ internal struct RangeCollector : IRowVisitor
         if (kept < _rows.Count)
         {
             _hasMore = true;
-            _firstCut = _rows[kept];
+            _firstDropped = _rows[kept];
         }
 
         _rows.RemoveRange(kept, _rows.Count - kept);

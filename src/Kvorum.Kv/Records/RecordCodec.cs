@@ -7,34 +7,35 @@ namespace Kvorum.Kv;
 /// </summary>
 internal static class RecordCodec
 {
-    private const int AnswerBytes = 8 + 8 + 8 + 1 + 1;
+    private const int ResponseBytes = 8 + 8 + 8 + 1 + 1;
     private const int LeaseBytes = 8 + 8 + 8;
     private const int AlarmBytes = 8 + 1;
 
-    public static byte[] Write(in SessionTable.Answer answer)
+    public static byte[] Write(in SessionTable.RecordedResponse response)
     {
-        var bytes = LargeArray.Zeroed(AnswerBytes + (answer.Detail?.Length ?? 0));
+        var bytes = LargeArray.Zeroed(ResponseBytes + (response.Detail?.Length ?? 0));
         var output = new ByteWriter(bytes);
-        output.U64(answer.Fingerprint);
-        output.I64(answer.Revision);
-        output.I64(answer.Count);
-        output.U8((byte)answer.Status);
-        output.U8((byte)((answer.Detail is null ? 0 : SnapshotFormat.DetailFlag)
-            | (answer.IsDetailDropped ? SnapshotFormat.DetailDroppedFlag : 0)));
-        output.Bytes(answer.Detail);
+        output.U64(response.Fingerprint);
+        output.I64(response.Revision);
+        output.I64(response.Count);
+        output.U8((byte)response.Status);
+        output.U8((byte)((response.Detail is null ? 0 : SnapshotFormat.DetailFlag)
+            | (response.IsDetailDropped ? SnapshotFormat.DetailDroppedFlag : 0)));
+        output.Bytes(response.Detail);
         return bytes;
     }
 
-    public static SessionTable.Answer ReadAnswer(ReadOnlySpan<byte> sequence, ReadOnlySpan<byte> content)
+    public static SessionTable.RecordedResponse ReadResponse(ReadOnlySpan<byte> sequence, ReadOnlySpan<byte> content)
     {
-        RecordKeeper.Check(sequence.Length == 8 && content.Length >= AnswerBytes, "a response has the wrong length");
+        MetadataPersister.Check(
+            sequence.Length == 8 && content.Length >= ResponseBytes, "a response has the wrong length");
         var flags = content[25];
         var hasDetail = (flags & SnapshotFormat.DetailFlag) != 0;
-        var detail = content[AnswerBytes..];
-        RecordKeeper.Check(
+        var detail = content[ResponseBytes..];
+        MetadataPersister.Check(
             hasDetail ? ResultCodec.IsWellFormed(LargeArray.Copy(detail)) : detail.IsEmpty,
             "a response's detail is malformed");
-        return new SessionTable.Answer
+        return new SessionTable.RecordedResponse
         {
             Sequence = BinaryPrimitives.ReadUInt64BigEndian(sequence),
             Fingerprint = BinaryPrimitives.ReadUInt64LittleEndian(content),
@@ -58,7 +59,7 @@ internal static class RecordCodec
 
     public static void ReadLease(ReadOnlySpan<byte> id, ReadOnlySpan<byte> content, LeaseTable leases)
     {
-        RecordKeeper.Check(id.Length == 8 && content.Length >= LeaseBytes, "a lease has the wrong length");
+        MetadataPersister.Check(id.Length == 8 && content.Length >= LeaseBytes, "a lease has the wrong length");
         var lease = leases.Add(
             BinaryPrimitives.ReadInt64BigEndian(id), BinaryPrimitives.ReadInt64LittleEndian(content),
             BinaryPrimitives.ReadUInt64LittleEndian(content[8..]), ReadOwner(content[LeaseBytes..]));
@@ -68,7 +69,7 @@ internal static class RecordCodec
     /// <summary>Reads the owner's name, which ends the record of a lease or session.</summary>
     public static string ReadOwner(ReadOnlySpan<byte> name)
     {
-        RecordKeeper.Check(
+        MetadataPersister.Check(
             name.Length <= ShortText.BytesMax && System.Text.Unicode.Utf8.IsValid(name), "an owner is malformed");
         return System.Text.Encoding.UTF8.GetString(name);
     }
@@ -88,7 +89,7 @@ internal static class RecordCodec
 
     public static Alarm[] ReadAlarms(ReadOnlySpan<byte> content)
     {
-        RecordKeeper.Check(content.Length % AlarmBytes == 0, "the alarms have the wrong length");
+        MetadataPersister.Check(content.Length % AlarmBytes == 0, "the alarms have the wrong length");
         var alarms = new Alarm[content.Length / AlarmBytes];
         for (var i = 0; i < alarms.Length; i++)
         {

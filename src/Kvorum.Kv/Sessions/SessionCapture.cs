@@ -1,9 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>A point-in-time copy of the client sessions, for a snapshot.</summary>
-internal sealed class SessionCapture(SessionTable.Session[] sessions, SessionTable.Answer[] answers)
+internal sealed class SessionCapture(SessionTable.Session[] sessions, SessionTable.RecordedResponse[] responses)
 {
-    public ref readonly SessionTable.Answer Answer(int slot) => ref answers[slot];
+    public ref readonly SessionTable.RecordedResponse Response(int slot) => ref responses[slot];
 
     public ref readonly SessionTable.Session Session(int slot) => ref sessions[slot];
 

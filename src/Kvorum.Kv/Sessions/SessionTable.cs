@@ -26,7 +26,7 @@ internal sealed class SessionTable
     /// <summary>
     /// The bytes that a response counts against <see cref="KvOptions.RecordedBytesMax"/>, without its detail.
     /// </summary>
-    internal const int AnswerBytes = 64;
+    internal const int ResponseBytes = 64;
 
     private const int BytesPerSession = 104;
 
@@ -34,7 +34,7 @@ internal sealed class SessionTable
     private readonly HolderTable _holders;
     private readonly Dictionary<UInt128, int> _slots = [];
     private SlotArray<Session> _sessions = new();
-    private SlotArray<Answer> _answers = new();
+    private SlotArray<RecordedResponse> _responses = new();
     private ulong _lastLoaded;
     private long _recordedBytes;
 
@@ -44,7 +44,7 @@ internal sealed class SessionTable
         ArgumentOutOfRangeException.ThrowIfLessThan(options.AnswersPerSessionMax, 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(
             options.RecordedBytesMax,
-            (long)options.AnswersPerSessionMax * (AnswerBytes + KvLimits.RecordedDetailBytesMax));
+            (long)options.AnswersPerSessionMax * (ResponseBytes + KvLimits.RecordedDetailBytesMax));
         _options = options;
         _holders = holders;
     }
@@ -62,7 +62,7 @@ internal sealed class SessionTable
     /// <summary>
     /// Decides whether a command must run. In either case, an existing session is marked as recently used.
     /// </summary>
-    public SessionAnswer Find(
+    public SessionLookup Find(
         SessionStamp stamp, ulong fingerprint, LogIndex index, ref StateHash hash, out CommandResult result)
     {
         result = default;
@@ -70,11 +70,11 @@ internal sealed class SessionTable
         {
             if (stamp.Sequence == 1)
             {
-                return SessionAnswer.Run;
+                return SessionLookup.Run;
             }
 
             result = new CommandResult(CommandStatus.UnknownSession, 0);
-            return SessionAnswer.Answered;
+            return SessionLookup.Decided;
         }
 
         Use(slot, index.Value);
@@ -82,28 +82,28 @@ internal sealed class SessionTable
         ref var session = ref _sessions[slot];
         if (stamp.Sequence > session.Highest)
         {
-            return SessionAnswer.Run;
+            return SessionLookup.Run;
         }
 
         if (session.Highest - stamp.Sequence >= (ulong)_options.AnswersPerSessionMax)
         {
             result = new CommandResult(CommandStatus.SequenceTooOld, 0);
-            return SessionAnswer.Answered;
+            return SessionLookup.Decided;
         }
 
-        for (var i = session.FirstAnswer; i != None; i = _answers[i].Next)
+        for (var i = session.FirstResponse; i != None; i = _responses[i].Next)
         {
-            ref var answer = ref _answers[i];
-            if (answer.Sequence == stamp.Sequence)
+            ref var response = ref _responses[i];
+            if (response.Sequence == stamp.Sequence)
             {
-                result = answer.Fingerprint == fingerprint
-                    ? answer.ToResult()
+                result = response.Fingerprint == fingerprint
+                    ? response.ToResult()
                     : new CommandResult(CommandStatus.SequenceReused, 0);
-                return SessionAnswer.Answered;
+                return SessionLookup.Decided;
             }
         }
 
-        return SessionAnswer.Run;
+        return SessionLookup.Run;
     }
 
     /// <summary>
@@ -116,7 +116,7 @@ internal sealed class SessionTable
         // The lookup is repeated: the command itself may have expired sessions, this one too.
         var slot = FindOrOpen(stamp, owner, index, ref hash);
         var detail = ResultCodec.Encode(result.Detail, out var isDropped);
-        var answer = new Answer
+        var response = new RecordedResponse
         {
             Sequence = stamp.Sequence,
             Fingerprint = fingerprint,
@@ -127,7 +127,7 @@ internal sealed class SessionTable
             Detail = detail,
             AuthRevision = (uint)authRevision,
         };
-        Insert(slot, answer);
+        Insert(slot, response);
         DropBelowWindow(slot);
         hash.Add((ulong)stamp.Client, (ulong)(stamp.Client >> 64));
         hash.Add(stamp.Sequence, fingerprint);
@@ -172,25 +172,25 @@ internal sealed class SessionTable
     public ref readonly Session At(int slot) => ref _sessions[slot];
 
     /// <summary>The response recorded under a sequence number; null if there is none.</summary>
-    public Answer? AnswerOf(UInt128 client, ulong sequence)
+    public RecordedResponse? ResponseOf(UInt128 client, ulong sequence)
     {
-        var place = SlotOf(client) is { } slot ? _sessions[slot].FirstAnswer : None;
-        while (place != None && _answers[place].Sequence != sequence)
+        var position = SlotOf(client) is { } slot ? _sessions[slot].FirstResponse : None;
+        while (position != None && _responses[position].Sequence != sequence)
         {
-            place = _answers[place].Next;
+            position = _responses[position].Next;
         }
 
-        return place == None ? null : _answers[place];
+        return position == None ? null : _responses[position];
     }
 
     /// <summary>Copies the sessions as they are now, for a snapshot that is written while commands go on.</summary>
-    public SessionCapture Capture() => new(_sessions.Copy(), _answers.Copy());
+    public SessionCapture Capture() => new(_sessions.Copy(), _responses.Copy());
 
     public void Clear()
     {
         _slots.Clear();
         _sessions = new SlotArray<Session>();
-        _answers = new SlotArray<Answer>();
+        _responses = new SlotArray<RecordedResponse>();
         _lastLoaded = 0;
         _recordedBytes = 0;
     }
@@ -213,17 +213,17 @@ internal sealed class SessionTable
 
     /// <summary>Loads one response of a session. Responses must arrive in sequence order.</summary>
     /// <returns>False when the sequence is out of order or out of the window.</returns>
-    public bool TryLoad(int slot, in Answer answer)
+    public bool TryLoad(int slot, in RecordedResponse response)
     {
         ref var session = ref _sessions[slot];
-        var last = session.LastAnswer == None ? 0 : _answers[session.LastAnswer].Sequence;
-        if (answer.Sequence <= last || answer.Sequence > session.Highest
-            || session.Highest - answer.Sequence >= (ulong)_options.AnswersPerSessionMax)
+        var last = session.LastResponse == None ? 0 : _responses[session.LastResponse].Sequence;
+        if (response.Sequence <= last || response.Sequence > session.Highest
+            || session.Highest - response.Sequence >= (ulong)_options.AnswersPerSessionMax)
         {
             return false;
         }
 
-        Insert(slot, answer);
+        Insert(slot, response);
         return _recordedBytes <= _options.RecordedBytesMax;
     }
 
@@ -265,8 +265,8 @@ internal sealed class SessionTable
             Client = client,
             LastUsed = index,
             Owner = _holders.Get(owner),
-            FirstAnswer = None,
-            LastAnswer = None,
+            FirstResponse = None,
+            LastResponse = None,
         };
         _slots.Add(client, slot);
         Changed?.Sessions.Add(client);
@@ -328,9 +328,9 @@ internal sealed class SessionTable
     {
         var slot = holder.OldestSession;
         var client = _sessions[slot].Client;
-        while (_sessions[slot].FirstAnswer != None)
+        while (_sessions[slot].FirstResponse != None)
         {
-            DropFirstAnswer(slot);
+            DropFirstResponse(slot);
         }
 
         Unlink(slot);
@@ -344,39 +344,39 @@ internal sealed class SessionTable
     }
 
     /// <summary>Inserts a response in sequence order. Usually it has the highest number and is appended.</summary>
-    private void Insert(int slot, in Answer answer)
+    private void Insert(int slot, in RecordedResponse response)
     {
-        var added = _answers.Take(int.MaxValue); // The real bound is RecordedBytesMax, in bytes.
+        var added = _responses.Take(int.MaxValue); // The real bound is RecordedBytesMax, in bytes.
         ref var session = ref _sessions[slot];
-        var before = session.LastAnswer;
-        if (before != None && _answers[before].Sequence > answer.Sequence)
+        var before = session.LastResponse;
+        if (before != None && _responses[before].Sequence > response.Sequence)
         {
             before = None;
-            for (var i = session.FirstAnswer; _answers[i].Sequence < answer.Sequence; i = _answers[i].Next)
+            for (var i = session.FirstResponse; _responses[i].Sequence < response.Sequence; i = _responses[i].Next)
             {
                 before = i;
             }
         }
 
-        var after = before == None ? session.FirstAnswer : _answers[before].Next;
-        _answers[added] = answer with { Next = after };
+        var after = before == None ? session.FirstResponse : _responses[before].Next;
+        _responses[added] = response with { Next = after };
         if (before == None)
         {
-            session.FirstAnswer = added;
+            session.FirstResponse = added;
         }
         else
         {
-            _answers[before].Next = added;
+            _responses[before].Next = added;
         }
 
         if (after == None)
         {
-            session.LastAnswer = added;
+            session.LastResponse = added;
         }
 
-        session.Highest = Math.Max(session.Highest, answer.Sequence);
-        Changed?.Answers.Add((session.Client, answer.Sequence));
-        Charge(session.Owner, AnswerBytes + (answer.Detail?.Length ?? 0));
+        session.Highest = Math.Max(session.Highest, response.Sequence);
+        Changed?.Responses.Add((session.Client, response.Sequence));
+        Charge(session.Owner, ResponseBytes + (response.Detail?.Length ?? 0));
     }
 
     private void Charge(Holder holder, long bytes)
@@ -388,26 +388,26 @@ internal sealed class SessionTable
     private void DropBelowWindow(int slot)
     {
         ref var session = ref _sessions[slot];
-        while (session.Highest - _answers[session.FirstAnswer].Sequence >= (ulong)_options.AnswersPerSessionMax)
+        while (session.Highest - _responses[session.FirstResponse].Sequence >= (ulong)_options.AnswersPerSessionMax)
         {
-            DropFirstAnswer(slot);
+            DropFirstResponse(slot);
         }
     }
 
-    private void DropFirstAnswer(int slot)
+    private void DropFirstResponse(int slot)
     {
         ref var session = ref _sessions[slot];
-        var dropped = session.FirstAnswer;
-        Changed?.Answers.Add((session.Client, _answers[dropped].Sequence));
-        Charge(session.Owner, -AnswerBytes - (_answers[dropped].Detail?.Length ?? 0));
-        session.FirstAnswer = _answers[dropped].Next;
-        if (session.FirstAnswer == None)
+        var dropped = session.FirstResponse;
+        Changed?.Responses.Add((session.Client, _responses[dropped].Sequence));
+        Charge(session.Owner, -ResponseBytes - (_responses[dropped].Detail?.Length ?? 0));
+        session.FirstResponse = _responses[dropped].Next;
+        if (session.FirstResponse == None)
         {
-            session.LastAnswer = None;
+            session.LastResponse = None;
         }
 
-        _answers[dropped] = default; // Releases the detail for garbage collection.
-        _answers.Release(dropped);
+        _responses[dropped] = default; // Releases the detail for garbage collection.
+        _responses.Release(dropped);
     }
 
     /// <summary>A session; 64 bytes. A free slot has no owner.</summary>
@@ -420,13 +420,13 @@ internal sealed class SessionTable
         public Holder Owner;
         public int Older;
         public int Newer;
-        public int FirstAnswer;
-        public int LastAnswer;
+        public int FirstResponse;
+        public int LastResponse;
     }
 
     /// <summary>A recorded response. It takes 56 bytes plus its detail.</summary>
     [StructLayout(LayoutKind.Auto)]
-    internal record struct Answer
+    internal record struct RecordedResponse
     {
         public ulong Sequence;
         public ulong Fingerprint;

@@ -11,13 +11,13 @@ internal sealed class ChunkWriter(ByteSink sink) : IDisposable
     private readonly byte[] _buffer = LargeArray.Rent(SnapshotFormat.ChunkBytes);
     private int _used;
 
-    public void U8(byte value) => Room(1)[0] = value;
+    public void U8(byte value) => Reserve(1)[0] = value;
 
-    public void U16(int value) => BinaryPrimitives.WriteUInt16LittleEndian(Room(2), checked((ushort)value));
+    public void U16(int value) => BinaryPrimitives.WriteUInt16LittleEndian(Reserve(2), checked((ushort)value));
 
-    public void U32(uint value) => BinaryPrimitives.WriteUInt32LittleEndian(Room(4), value);
+    public void U32(uint value) => BinaryPrimitives.WriteUInt32LittleEndian(Reserve(4), value);
 
-    public void U64(ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(Room(8), value);
+    public void U64(ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(Reserve(8), value);
 
     public void I64(long value) => U64((ulong)value);
 
@@ -25,10 +25,10 @@ internal sealed class ChunkWriter(ByteSink sink) : IDisposable
     {
         while (bytes.Length > _buffer.Length - _used)
         {
-            var room = _buffer.Length - _used;
-            bytes[..room].CopyTo(_buffer.AsSpan(_used));
-            _used += room;
-            bytes = bytes[room..];
+            var space = _buffer.Length - _used;
+            bytes[..space].CopyTo(_buffer.AsSpan(_used));
+            _used += space;
+            bytes = bytes[space..];
             Flush();
         }
 
@@ -46,15 +46,15 @@ internal sealed class ChunkWriter(ByteSink sink) : IDisposable
     /// <summary>Returns the buffer to the pool. Call it only once, and do not use the writer afterwards.</summary>
     public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
 
-    private Span<byte> Room(int length)
+    private Span<byte> Reserve(int length)
     {
         if (length > _buffer.Length - _used)
         {
             Flush();
         }
 
-        var room = _buffer.AsSpan(_used, length);
+        var space = _buffer.AsSpan(_used, length);
         _used += length;
-        return room;
+        return space;
     }
 }

@@ -202,33 +202,33 @@ public sealed class KvCapture : IDisposable
         output.U64(session.Highest);
         output.U64(session.LastUsed);
         var count = 0u;
-        for (var slot = session.FirstAnswer; slot != SessionTable.None; slot = _sessions.Answer(slot).Next)
+        for (var slot = session.FirstResponse; slot != SessionTable.None; slot = _sessions.Response(slot).Next)
         {
             count++;
         }
 
         output.U32(count);
         output.Bytes(hasOwner ? ShortText.Encode(session.Owner.Name) : []);
-        for (var slot = session.FirstAnswer; slot != SessionTable.None; slot = _sessions.Answer(slot).Next)
+        for (var slot = session.FirstResponse; slot != SessionTable.None; slot = _sessions.Response(slot).Next)
         {
-            Write(_sessions.Answer(slot), output);
+            Write(_sessions.Response(slot), output);
         }
     }
 
-    private static void Write(in SessionTable.Answer answer, ChunkWriter output)
+    private static void Write(in SessionTable.RecordedResponse response, ChunkWriter output)
     {
-        output.U64(answer.Sequence);
-        output.U64(answer.Fingerprint);
-        output.I64(answer.Revision);
-        output.I64(answer.Count);
-        output.U8((byte)answer.Status);
-        var flags = (answer.Detail is null ? 0 : SnapshotFormat.DetailFlag)
-            | (answer.IsDetailDropped ? SnapshotFormat.DetailDroppedFlag : 0);
+        output.U64(response.Sequence);
+        output.U64(response.Fingerprint);
+        output.I64(response.Revision);
+        output.I64(response.Count);
+        output.U8((byte)response.Status);
+        var flags = (response.Detail is null ? 0 : SnapshotFormat.DetailFlag)
+            | (response.IsDetailDropped ? SnapshotFormat.DetailDroppedFlag : 0);
         output.U8((byte)flags);
-        if (answer.Detail is not null)
+        if (response.Detail is not null)
         {
-            output.U32((uint)answer.Detail.Length);
-            output.Bytes(answer.Detail);
+            output.U32((uint)response.Detail.Length);
+            output.Bytes(response.Detail);
         }
     }
 

@@ -44,7 +44,7 @@ internal static class SnapshotFormat
     public const int RowBytes = 1 + 2 + 4 + 8 + 4 + 8 + 8;
 
     public const int SessionBytes = 16 + 8 + 8 + 4;
-    public const int AnswerBytes = 8 + 8 + 8 + 8 + 1 + 1;
+    public const int ResponseBytes = 8 + 8 + 8 + 8 + 1 + 1;
 
     public const int LeaseBytes = 8 + 8 + 8 + 8;
 

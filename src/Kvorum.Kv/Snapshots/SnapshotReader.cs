@@ -226,13 +226,13 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             var high = BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]);
             var highest = BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]);
             var lastUsed = BinaryPrimitives.ReadUInt64LittleEndian(bytes[24..]);
-            var answers = BinaryPrimitives.ReadUInt32LittleEndian(bytes[32..]);
+            var responses = BinaryPrimitives.ReadUInt32LittleEndian(bytes[32..]);
             Check(lastUsed <= header.Applied.Value, "a session was used after the snapshot");
             var slot = sessions.TryLoad(new UInt128(high, low), highest, lastUsed, ReadOwner(header));
             Check(slot is not null, "sessions are out of order, duplicated, or exceed this replica's limit");
-            for (var j = 0u; j < answers; j++)
+            for (var j = 0u; j < responses; j++)
             {
-                var isInWindow = sessions.TryLoad(slot!.Value, ReadAnswer());
+                var isInWindow = sessions.TryLoad(slot!.Value, ReadResponse());
                 Check(isInWindow, "a response is outside its session's window");
             }
         }
@@ -316,12 +316,12 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         return loader.Build();
     }
 
-    private SessionTable.Answer ReadAnswer()
+    private SessionTable.RecordedResponse ReadResponse()
     {
-        var bytes = Take(SnapshotFormat.AnswerBytes);
+        var bytes = Take(SnapshotFormat.ResponseBytes);
         var flags = bytes[33];
         Check(flags <= (SnapshotFormat.DetailFlag | SnapshotFormat.DetailDroppedFlag), "a response has unknown flags");
-        var answer = new SessionTable.Answer
+        var response = new SessionTable.RecordedResponse
         {
             Sequence = BinaryPrimitives.ReadUInt64LittleEndian(bytes),
             Fingerprint = BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]),
@@ -334,11 +334,11 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
         {
             var length = BinaryPrimitives.ReadUInt32LittleEndian(Take(4));
             Check(length <= KvLimits.RecordedDetailBytesMax, "a response's detail is too long");
-            answer.Detail = LargeArray.Copy(Take((int)length));
-            Check(ResultCodec.IsWellFormed(answer.Detail), "a response's detail is malformed");
+            response.Detail = LargeArray.Copy(Take((int)length));
+            Check(ResultCodec.IsWellFormed(response.Detail), "a response's detail is malformed");
         }
 
-        return answer;
+        return response;
     }
 
     /// <summary>Reads the next bytes as a contiguous span, which is valid until the next call.</summary>

@@ -233,7 +233,7 @@ public sealed record NodeOptions
     /// <summary>Observes the replica for the simulator's invariant checks; null in production.</summary>
     internal ReplicaObserver? Observer { get; init; }
 
-    /// <summary>Replaces <see cref="ImpairmentJudge.LimitTicks"/> in tests and in the simulator.</summary>
+    /// <summary>Replaces <see cref="ImpairmentDetector.LimitTicks"/> in tests and in the simulator.</summary>
     internal TimeSpan? ImpairedAfter { get; init; }
 
     /// <summary>How long the disk must be short of space before history is dropped.</summary>

@@ -30,7 +30,7 @@ internal sealed class Applier
     private readonly SnapshotStore _snapshots;
     private readonly Proposals _proposals;
     private readonly PendingReads _reads;
-    private readonly Completions _completions;
+    private readonly CompletionBatcher _completions;
     private readonly TimeProvider _time;
     private readonly NodeMetrics _metrics;
     private readonly Action<Input> _post;
@@ -38,8 +38,8 @@ internal sealed class Applier
     private Work _next = new();
     private Work _current = new();
     private Action<EntryId, Membership>? _captureWanted;
-    private List<ApplierQuestion> _questions = [];
-    private Exception? _questionsFailed;
+    private List<ApplierQuery> _queries = [];
+    private Exception? _queryFailure;
     private (LogIndex Index, ulong Hash, int Sessions) _stateHash;
     private EntryId _lastApplied;
     private volatile bool _hasMaintenance;
@@ -51,7 +51,7 @@ internal sealed class Applier
     public Applier(
         KvMachine machine, WatchHub watches, Action wakeWatches, EntryId lastApplied, Membership membership,
         SnapshotStore snapshots,
-        Proposals proposals, PendingReads reads, Completions completions,
+        Proposals proposals, PendingReads reads, CompletionBatcher completions,
         TimeProvider time, NodeMetrics metrics, Action<Input> post)
     {
         _machine = machine;
@@ -178,34 +178,34 @@ internal sealed class Applier
     }
 
     /// <summary>Queues a query of the state machine, which runs on the applier's thread in a later turn.</summary>
-    public void Ask(ApplierQuestion question)
+    public void Ask(ApplierQuery query)
     {
         lock (_lock)
         {
-            if (_questionsFailed is null)
+            if (_queryFailure is null)
             {
-                _questions.Add(question);
+                _queries.Add(query);
                 return;
             }
         }
 
-        question.Fail(_questionsFailed);
+        query.Fail(_queryFailure);
     }
 
     /// <summary>Fails all pending and future queries, because the applier has stopped.</summary>
-    public void FailQuestions(Exception reason)
+    public void FailQueries(Exception reason)
     {
-        List<ApplierQuestion> questions;
+        List<ApplierQuery> queries;
         lock (_lock)
         {
-            _questionsFailed = reason;
-            questions = _questions;
-            _questions = [];
+            _queryFailure = reason;
+            queries = _queries;
+            _queries = [];
         }
 
-        foreach (var question in questions)
+        foreach (var query in queries)
         {
-            question.Fail(reason);
+            query.Fail(reason);
         }
     }
 
@@ -223,7 +223,7 @@ internal sealed class Applier
             }
 
             Action<EntryId, Membership>? capture;
-            List<ApplierQuestion> questions = [];
+            List<ApplierQuery> queries = [];
             lock (_lock)
             {
                 if (hasApplied && !_next.IsEmpty)
@@ -231,9 +231,9 @@ internal sealed class Applier
                     return true; // End the turn, because the workers that it woke may be waiting for this thread.
                 }
 
-                if (_questions.Count > 0)
+                if (_queries.Count > 0)
                 {
-                    (questions, _questions) = (_questions, questions);
+                    (queries, _queries) = (_queries, queries);
                 }
 
                 capture = _captureWanted;
@@ -241,9 +241,9 @@ internal sealed class Applier
                 (_current, _next) = (_next, _current);
             }
 
-            foreach (var question in questions)
+            foreach (var query in queries)
             {
-                question.Answer(_machine);
+                query.Run(_machine);
             }
 
             var isWatched = _watches.BeginBatch(_machine.Revision);

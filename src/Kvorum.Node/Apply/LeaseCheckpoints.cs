@@ -11,12 +11,12 @@ namespace Kvorum.Node;
 /// renewed since this node started, the interval begins short and doubles. Otherwise frequent restarts would keep it
 /// alive forever.
 /// </remarks>
-internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, LeaseClock clock)
+internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, LeaseExpiryTracker clock)
 {
     private const int RecoveredIntervalSecondsMin = 2;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, Place> _leases = [];
+    private readonly Dictionary<long, TrackedLease> _leases = [];
 
     /// <summary>The leases, ordered by the tick at which each is checked next.</summary>
     private readonly SortedSet<(long At, long Id)> _queue = [];
@@ -64,7 +64,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
             }
             else
             {
-                Note(change);
+                Record(change);
             }
         }
     }
@@ -84,7 +84,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
                 var (at, id) = _queue.Min;
                 _queue.Remove((at, id));
                 var lease = _leases[id];
-                var due = lease.NotedAt + Interval(lease.RenewedAt, lease.NotedAt);
+                var due = lease.RecordedAt + Interval(lease.RenewedAt, lease.RecordedAt);
                 if (due > now)
                 {
                     Queue(id, lease, due);
@@ -106,25 +106,25 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
         ? intervalTicks
         : Math.Min(intervalTicks, Math.Max(from - _startedAt, RecoveredIntervalSecondsMin * ticksPerSecond));
 
-    private void Note(LeaseChange change)
+    private void Record(LeaseChange change)
     {
         if (_leases.TryGetValue(change.Id, out var lease))
         {
-            _leases[change.Id] = lease with { RenewedAt = change.RenewedAt, NotedAt = _now };
+            _leases[change.Id] = lease with { RenewedAt = change.RenewedAt, RecordedAt = _now };
         }
         else if (change.TtlSeconds * ticksPerSecond > Interval(change.RenewedAt, _now))
         {
-            Queue(change.Id, new Place(change.RenewedAt, _now, 0), _now + Interval(change.RenewedAt, _now));
+            Queue(change.Id, new TrackedLease(change.RenewedAt, _now, 0), _now + Interval(change.RenewedAt, _now));
         }
     }
 
-    private void Queue(long id, Place lease, long at)
+    private void Queue(long id, TrackedLease lease, long at)
     {
         _leases[id] = lease with { QueuedAt = at };
         _queue.Add((at, id));
     }
 
-    /// <param name="NotedAt">The tick at which the lease's last grant, renewal or checkpoint was applied.</param>
+    /// <param name="RecordedAt">The tick at which the lease's last grant, renewal or checkpoint was applied.</param>
     /// <param name="QueuedAt">The tick under which the lease is queued.</param>
-    private readonly record struct Place(ulong RenewedAt, long NotedAt, long QueuedAt);
+    private readonly record struct TrackedLease(ulong RenewedAt, long RecordedAt, long QueuedAt);
 }

@@ -32,7 +32,7 @@ public sealed class LogMarks
     // These fields are used only on the replica's thread.
     private bool _seeksLeader;
     private ulong _commit;
-    private (Term Term, TimeSpan At)? _heard;
+    private (Term Term, TimeSpan At)? _lastContact;
     private TimeSpan _backlogUntil;
     private (ulong Commit, TimeSpan At) _sample;
 
@@ -98,7 +98,7 @@ public sealed class LogMarks
         }
 
         // After a pause, the messages that waited in buffers arrive in a burst.
-        if (_heard is { } heard && heard.Term == message.Term && now - heard.At > SilenceMax)
+        if (_lastContact is { } contact && contact.Term == message.Term && now - contact.At > SilenceMax)
         {
             _backlogUntil = now + SampleInterval;
         }
@@ -119,7 +119,7 @@ public sealed class LogMarks
         }
 
         _seeksLeader = _seeksLeader && message is Heartbeat;
-        _heard = (message.Term, now);
+        _lastContact = (message.Term, now);
     }
 
     /// <summary>

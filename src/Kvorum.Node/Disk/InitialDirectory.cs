@@ -35,11 +35,11 @@ public sealed class InitialDirectory : IDisposable
     public static InitialDirectory Open(NodeOptions options)
     {
         options.Validate();
-        Span<byte> chance = stackalloc byte[8];
-        RandomNumberGenerator.Fill(chance);
+        Span<byte> random = stackalloc byte[8];
+        RandomNumberGenerator.Fill(random);
         var disk = new FileDisk();
         var directory = DataDirectory.Open(
-            disk, options.DataPath, options.ClusterId, new NodeId(options.Node), BitConverter.ToUInt64(chance) | 1,
+            disk, options.DataPath, options.ClusterId, new NodeId(options.Node), BitConverter.ToUInt64(random) | 1,
             options.OwnerNote);
         if (directory.IsNew)
         {

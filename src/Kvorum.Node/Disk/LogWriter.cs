@@ -17,11 +17,11 @@ internal sealed class LogWriter
     private readonly Lock _lock = new();
     private readonly GroupId _group;
     /// <summary>The delay before retrying a write on a full disk.</summary>
-    private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan FullDiskRetry = TimeSpan.FromSeconds(2);
 
     private readonly Wal _wal;
-    private readonly LogRoom _room;
-    private readonly SyncClock _syncs;
+    private readonly LogSpace _space;
+    private readonly SyncLatencyTracker _syncs;
     private readonly Outbox _outbox;
     private readonly TimeProvider _time;
     private readonly NodeMetrics _metrics;
@@ -33,12 +33,12 @@ internal sealed class LogWriter
     private long _heldAt;
 
     public LogWriter(
-        GroupId group, Wal wal, LogRoom room, SyncClock syncs, Outbox outbox, TimeProvider time, NodeMetrics metrics,
-        Action<Input> post, Action prepareSegment)
+        GroupId group, Wal wal, LogSpace space, SyncLatencyTracker syncs, Outbox outbox, TimeProvider time,
+        NodeMetrics metrics, Action<Input> post, Action prepareSegment)
     {
         _group = group;
         _wal = wal;
-        _room = room;
+        _space = space;
         _syncs = syncs;
         _outbox = outbox;
         _time = time;
@@ -76,10 +76,10 @@ internal sealed class LogWriter
                 work.Entries.AddRange(effects.Append);
                 var bytes = LogCompactor.BytesOf(effects.Append);
                 work.Bytes += bytes;
-                _room.OnQueued(bytes);
+                _space.OnQueued(bytes);
             }
 
-            if (!_room.IsBlocked || work.Messages.Count < BlockedMessagesMax)
+            if (!_space.IsBlocked || work.Messages.Count < BlockedMessagesMax)
             {
                 work.Messages.AddRange(effects.SendAfterSync);
             }
@@ -95,11 +95,11 @@ internal sealed class LogWriter
     /// Queues a truncation of the log up to <paramref name="kept"/>, which a durable snapshot covers. Runs on the
     /// replica's thread.
     /// </summary>
-    public void Cut(EntryId kept)
+    public void Truncate(EntryId kept)
     {
         lock (_lock)
         {
-            _next.Cut = kept;
+            _next.Truncate = kept;
         }
     }
 
@@ -111,7 +111,7 @@ internal sealed class LogWriter
     {
         for (var isHeld = true; isHeld;)
         {
-            isHeld = _room.IsBlocked;
+            isHeld = _space.IsBlocked;
             if (!isHeld)
             {
                 lock (_lock)
@@ -126,7 +126,7 @@ internal sealed class LogWriter
 
                 _stage = Stage.Append;
             }
-            else if (_time.GetElapsedTime(_heldAt) < RoomRetry)
+            else if (_time.GetElapsedTime(_heldAt) < FullDiskRetry)
             {
                 return;
             }
@@ -157,29 +157,29 @@ internal sealed class LogWriter
             if (_stage is Stage.Sync)
             {
                 Sync(work);
-                _stage = Stage.Cut;
+                _stage = Stage.Truncate;
             }
 
-            if (work.Cut is { } kept)
+            if (work.Truncate is { } kept)
             {
                 _wal.CutBefore(_group, kept);
             }
 
-            if (_room.IsBlocked)
+            if (_space.IsBlocked)
             {
                 Log.LogWriteResumed(Logger);
-                _room.IsBlocked = false;
+                _space.IsBlocked = false;
             }
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            if (!_room.IsBlocked)
+            if (!_space.IsBlocked)
             {
                 Log.LogWriteBlocked(Logger, e.Message);
             }
 
             _heldAt = _time.GetTimestamp();
-            _room.IsBlocked = true;
+            _space.IsBlocked = true;
         }
 
         if (_wal.NeedsNextSegment)
@@ -187,7 +187,7 @@ internal sealed class LogWriter
             _prepareSegment();
         }
 
-        return !_room.IsBlocked;
+        return !_space.IsBlocked;
     }
 
     private void Append(Work work)
@@ -219,7 +219,7 @@ internal sealed class LogWriter
                 _metrics.Sync.Record((long)_syncs.End().TotalMicroseconds);
             }
 
-            _room.OnWritten(work.Bytes, _wal.BytesAvailable);
+            _space.OnWritten(work.Bytes, _wal.BytesAvailable);
             Observer?.Synced(work.Last);
         }
 
@@ -234,7 +234,7 @@ internal sealed class LogWriter
     {
         Append,
         Sync,
-        Cut,
+        Truncate,
     }
 
     private enum PartKind
@@ -253,9 +253,9 @@ internal sealed class LogWriter
         public readonly List<Message> Messages = [];
         public WriteId Last;
         public long Bytes;
-        public EntryId? Cut;
+        public EntryId? Truncate;
 
-        public bool IsEmpty => Parts.Count == 0 && Messages.Count == 0 && Last == WriteId.None && Cut is null;
+        public bool IsEmpty => Parts.Count == 0 && Messages.Count == 0 && Last == WriteId.None && Truncate is null;
 
         public void Clear()
         {
@@ -264,7 +264,7 @@ internal sealed class LogWriter
             Messages.Clear();
             Last = WriteId.None;
             Bytes = 0;
-            Cut = null;
+            Truncate = null;
         }
     }
 }

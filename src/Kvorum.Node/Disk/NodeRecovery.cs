@@ -21,12 +21,12 @@ internal sealed class NodeRecovery : IDisposable
     public static readonly Term InitialTerm = Term.Zero;
 
     private readonly NodeOptions _options;
-    private readonly LogRepair _repair;
+    private readonly LogRecovery _repair;
     private Wal? _wal;
     private RecoveredState? _state;
 
     private NodeRecovery(
-        NodeOptions options, IDisk disk, DataDirectory directory, LogRepair repair, SnapshotStore snapshots,
+        NodeOptions options, IDisk disk, DataDirectory directory, LogRecovery repair, SnapshotStore snapshots,
         KvMachine machine, ILogger logger)
     {
         _options = options;
@@ -108,7 +108,7 @@ internal sealed class NodeRecovery : IDisposable
                 Log.SnapshotDamaged(logger, damaged);
             }
 
-            var repair = new LogRepair(options, disk, directory, snapshots, newIncarnation, logger);
+            var repair = new LogRecovery(options, disk, directory, snapshots, newIncarnation, logger);
             wal = repair.Open(out var log);
             engine = options.OpenEngine();
             if (engine.KeepsRecords)
@@ -203,9 +203,10 @@ internal sealed class NodeRecovery : IDisposable
         _state = new RecoveredState(
             InTermOf(snapshot, log.HardState), logStart, snapshot, Machine.Applied,
             EngineSnapshots.MembersOf(Machine, snapshot?.Membership ?? InitialOf(_options)), entries,
-            identity.MayVote && !PeerLedger.Unmet(identity, Awaited).Any(), NonVoters: [])
+            identity.MayVote && !PeerIncarnationStore.Unmet(identity, Awaited).Any(), NonVoters: [])
         {
-            Standings = [.. identity.Peers.Where(peer => peer.Incarnation != 0).Select(PeerLedger.StandingOf)],
+            Standings =
+                [.. identity.Peers.Where(peer => peer.Incarnation != 0).Select(PeerIncarnationStore.StandingOf)],
         };
     }
 

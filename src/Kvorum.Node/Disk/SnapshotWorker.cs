@@ -15,8 +15,8 @@ namespace Kvorum.Node;
 /// snapshot, and the log one segment. Corrupt data is never sent, and a full disk only fails the current attempt.
 /// </remarks>
 internal sealed class SnapshotWorker(
-    GroupId group, NodeRecovery files, SnapshotPace pace, LogRoom room, NodeMetrics metrics, Action<Input> post,
-    Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
+    GroupId group, NodeRecovery files, SnapshotThrottle throttle, LogSpace space, NodeMetrics metrics,
+    Action<Input> post, Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
 {
     /// <summary>
     /// After this many bytes of a snapshot, reads of old entries are interleaved with the write, which can take
@@ -27,15 +27,15 @@ internal sealed class SnapshotWorker(
     /// <summary>
     /// The number of snapshot bytes written between checks that the engine's disk reserve is still free.
     /// </summary>
-    private const int RoomCheckBytes = 16 * 1024 * 1024;
+    private const int SpaceCheckBytes = 16 * 1024 * 1024;
 
     /// <summary>The delay before retrying a write on a full disk.</summary>
-    private static readonly TimeSpan RoomRetry = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan FullDiskRetry = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// The sender reported for a chunk that could not be stored. Raft then sends no reply, and the leader retries.
     /// </summary>
-    private static NodeId Nobody => default;
+    private static NodeId NoSender => default;
 
     private readonly Lock _lock = new();
     private readonly Queue<Action> _jobs = new();
@@ -210,9 +210,9 @@ internal sealed class SnapshotWorker(
         Add(() =>
         {
             var start = time.GetTimestamp();
-            Take(() => WriteWhole(capture, lastIncluded, membership), lastIncluded);
+            Take(() => WriteWithBody(capture, lastIncluded, membership), lastIncluded);
             _bodyRetryAt = compactor.HasFailed ? start + (5 * (time.GetTimestamp() - start)) : long.MinValue;
-            LetGo(capture);
+            ReleaseCapture(capture);
             CaptureReleased();
         });
     }
@@ -236,7 +236,7 @@ internal sealed class SnapshotWorker(
             job();
         }
 
-        while (_deferred.Count > 0 && pace.IsFree)
+        while (_deferred.Count > 0 && throttle.IsFree)
         {
             var read = _deferred[0];
             _deferred.RemoveAt(0);
@@ -314,7 +314,7 @@ internal sealed class SnapshotWorker(
             data = [];
         }
 
-        pace.Spend(data.Length);
+        throttle.Spend(data.Length);
         if (data.Length > 0)
         {
             _hold.OnRead(read.Snapshot);
@@ -367,17 +367,17 @@ internal sealed class SnapshotWorker(
         {
             files.Wal.PrepareNextSegment();
             files.Machine.Engine.DemandRoom();
-            room.OnRoom();
+            space.OnSpaceAvailable();
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
             // The current segment may still have space. Writes are refused before it fills up.
-            if (!room.IsFull)
+            if (!space.IsFull)
             {
                 Log.NoSegment(logger, e.Message);
             }
 
-            room.OnFull();
+            space.OnFull();
             failedAt = time.GetTimestamp();
         }
 
@@ -410,7 +410,7 @@ internal sealed class SnapshotWorker(
         compactor.OnTaken(descriptor);
     }
 
-    private SnapshotDescriptor WriteWhole(KvCapture capture, EntryId lastIncluded, Membership membership)
+    private SnapshotDescriptor WriteWithBody(KvCapture capture, EntryId lastIncluded, Membership membership)
     {
         _isBodyOnItsWay = false;
         _postponed = null;
@@ -475,7 +475,7 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    private void LetGo(KvCapture capture)
+    private void ReleaseCapture(KvCapture capture)
     {
         capture.Dispose();
         lock (_lock)
@@ -504,7 +504,7 @@ internal sealed class SnapshotWorker(
 
         if (IsTooSoon(_receiveFailedAt))
         {
-            post(new ChunkWritten(Nobody, write.Snapshot, 0));
+            post(new ChunkWritten(NoSender, write.Snapshot, 0));
             return;
         }
 
@@ -525,7 +525,7 @@ internal sealed class SnapshotWorker(
 
             Log.SnapshotNotReceived(logger, write.Snapshot.LastIncluded.ToString(), e.Message);
             _receiveFailedAt = time.GetTimestamp();
-            post(new ChunkWritten(Nobody, write.Snapshot, 0));
+            post(new ChunkWritten(NoSender, write.Snapshot, 0));
         }
     }
 
@@ -568,7 +568,7 @@ internal sealed class SnapshotWorker(
     private void KeepEngineReserve(int bytes)
     {
         _uncheckedBytes += bytes;
-        if (_uncheckedBytes >= RoomCheckBytes)
+        if (_uncheckedBytes >= SpaceCheckBytes)
         {
             _uncheckedBytes = 0;
             files.Machine.Engine.DemandRoom();
@@ -578,7 +578,7 @@ internal sealed class SnapshotWorker(
     /// <summary>Deletes old snapshots, except the one that is retained for a transfer.</summary>
     private void DeleteOld() => files.Snapshots.DeleteOld(_hold.Snapshot);
 
-    private bool IsTooSoon(long? failedAt) => failedAt is { } at && time.GetElapsedTime(at) < RoomRetry;
+    private bool IsTooSoon(long? failedAt) => failedAt is { } at && time.GetElapsedTime(at) < FullDiskRetry;
 
     private void Add(Action job)
     {

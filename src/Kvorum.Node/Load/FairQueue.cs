@@ -12,49 +12,49 @@ internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
     /// <summary>
     /// One non-empty queue per user. The one served last moves to the end, so users with equal holdings take turns.
     /// </summary>
-    private readonly List<Line> _lines = [];
+    private readonly List<UserQueue> _queues = [];
 
     /// <summary>The total number of waiters. Any thread may read it.</summary>
     public int Count { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
-    public LinkedListNode<TWaiter>? Next => _lines.MinBy(line => heldBy(line.User))?.Waiters.First;
+    public LinkedListNode<TWaiter>? Next => _queues.MinBy(queue => heldBy(queue.User))?.Waiters.First;
 
-    public int CountOf(TUser user) => LineOf(user)?.Waiters.Count ?? 0;
+    public int CountOf(TUser user) => QueueOf(user)?.Waiters.Count ?? 0;
 
-    public TWaiter[] ToArray() => [.. _lines.SelectMany(static line => line.Waiters)];
+    public TWaiter[] ToArray() => [.. _queues.SelectMany(static queue => queue.Waiters)];
 
     public void Add(TUser user, LinkedListNode<TWaiter> waiter)
     {
-        if (LineOf(user) is not { } line)
+        if (QueueOf(user) is not { } queue)
         {
-            line = new Line(user, []);
-            _lines.Add(line);
+            queue = new UserQueue(user, []);
+            _queues.Add(queue);
         }
 
-        line.Waiters.AddLast(waiter);
+        queue.Waiters.AddLast(waiter);
         Count++;
     }
 
     /// <returns>False if the waiter was already removed.</returns>
     public bool Remove(LinkedListNode<TWaiter> waiter)
     {
-        if (_lines.Find(line => line.Waiters == waiter.List) is not { } line)
+        if (_queues.Find(queue => queue.Waiters == waiter.List) is not { } queue)
         {
             return false;
         }
 
-        line.Waiters.Remove(waiter);
+        queue.Waiters.Remove(waiter);
         Count--;
-        _lines.Remove(line);
-        if (line.Waiters.Count > 0)
+        _queues.Remove(queue);
+        if (queue.Waiters.Count > 0)
         {
-            _lines.Add(line);
+            _queues.Add(queue);
         }
 
         return true;
     }
 
-    private Line? LineOf(TUser user) => _lines.Find(line => line.User.Equals(user));
+    private UserQueue? QueueOf(TUser user) => _queues.Find(queue => queue.User.Equals(user));
 
-    private sealed record Line(TUser User, LinkedList<TWaiter> Waiters);
+    private sealed record UserQueue(TUser User, LinkedList<TWaiter> Waiters);
 }

@@ -32,7 +32,7 @@ internal sealed class LogWindow
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, long> _held = new(StringComparer.Ordinal);
-    private readonly FairQueue<string, Place> _queue;
+    private readonly FairQueue<string, Reservation> _queue;
     private readonly IExecutor _executor;
     private readonly long _bytesMax;
     private readonly int _waitersMax;
@@ -49,7 +49,7 @@ internal sealed class LogWindow
         _executor = executor;
         _bytesMax = Math.Max(1, Math.Min(options.InboxBytesMax, options.MemoryBytesMax / 16) / 3);
         _waitersMax = options.InboxMax;
-        _queue = new FairQueue<string, Place>(user => _held.GetValueOrDefault(user));
+        _queue = new FairQueue<string, Reservation>(user => _held.GetValueOrDefault(user));
     }
 
     /// <summary>
@@ -76,9 +76,9 @@ internal sealed class LogWindow
     /// call <see cref="Leave"/> afterwards.
     /// </summary>
     /// <exception cref="KvorumException">Too many writes of this user wait, or the node has stopped.</exception>
-    public Place Enter(string user, long bytes, long deadlineTick)
+    public Reservation Enter(string user, long bytes, long deadlineTick)
     {
-        var place = new Place(user, bytes, deadlineTick);
+        var slot = new Reservation(user, bytes, deadlineTick);
         lock (_lock)
         {
             if (_stopReason is { } reason)
@@ -86,36 +86,36 @@ internal sealed class LogWindow
                 throw new NodeStoppedException(reason);
             }
 
-            place.MustWait = _bytes >= _bytesMax;
-            if (place.MustWait)
+            slot.MustWait = _bytes >= _bytesMax;
+            if (slot.MustWait)
             {
-                _queue.Add(user, _queue.CountOf(user) < _waitersMax ? place.Link : throw Refusal());
+                _queue.Add(user, _queue.CountOf(user) < _waitersMax ? slot.Link : throw Refusal());
             }
             else
             {
-                Take(place);
+                Take(slot);
             }
         }
 
-        return place;
+        return slot;
     }
 
     /// <param name="lastIndex">The last log index if the write may still be applied; otherwise 0.</param>
-    public void Leave(Place place, ulong lastIndex = 0)
+    public void Leave(Reservation slot, ulong lastIndex = 0)
     {
         lock (_lock)
         {
-            if (!place.IsTaken)
+            if (!slot.IsTaken)
             {
-                _queue.Remove(place.Link);
+                _queue.Remove(slot.Link);
             }
             else if (lastIndex > 0)
             {
-                ReleaseOnceApplied(lastIndex, () => Release(place));
+                ReleaseOnceApplied(lastIndex, () => Release(slot));
             }
             else
             {
-                Release(place);
+                Release(slot);
             }
         }
     }
@@ -154,11 +154,11 @@ internal sealed class LogWindow
                 }
             }
 
-            foreach (var place in _queue.Count > 0 ? _queue.ToArray() : [])
+            foreach (var slot in _queue.Count > 0 ? _queue.ToArray() : [])
             {
-                if (place.DeadlineTick <= tick)
+                if (slot.DeadlineTick <= tick)
                 {
-                    Wake(place, status.Leader is null ? new NoLeaderException() : Refusal());
+                    Wake(slot, status.Leader is null ? new NoLeaderException() : Refusal());
                 }
             }
         }
@@ -169,7 +169,7 @@ internal sealed class LogWindow
         lock (_lock)
         {
             _stopReason = reason;
-            Array.ForEach(_queue.ToArray(), place => Wake(place, new NodeStoppedException(reason)));
+            Array.ForEach(_queue.ToArray(), slot => Wake(slot, new NodeStoppedException(reason)));
         }
     }
 
@@ -181,20 +181,20 @@ internal sealed class LogWindow
     private static OverloadedException Refusal() =>
         new("the log's window for large and expensive writes") { Resource = LoadResource.Log };
 
-    private void Take(Place place)
+    private void Take(Reservation slot)
     {
-        place.IsTaken = true;
-        _bytes += place.Bytes;
-        _held[place.User] = _held.GetValueOrDefault(place.User) + place.Bytes;
+        slot.IsTaken = true;
+        _bytes += slot.Bytes;
+        _held[slot.User] = _held.GetValueOrDefault(slot.User) + slot.Bytes;
     }
 
-    private void Release(Place place)
+    private void Release(Reservation slot)
     {
-        _bytes -= place.Bytes;
-        _held[place.User] -= place.Bytes;
-        if (_held[place.User] == 0)
+        _bytes -= slot.Bytes;
+        _held[slot.User] -= slot.Bytes;
+        if (_held[slot.User] == 0)
         {
-            _held.Remove(place.User);
+            _held.Remove(slot.User);
         }
 
         while (_bytes < _bytesMax && _queue.Next?.Value is { } next)
@@ -204,15 +204,16 @@ internal sealed class LogWindow
         }
     }
 
-    private void Wake(Place place, KvorumException? error)
+    private void Wake(Reservation slot, KvorumException? error)
     {
-        _queue.Remove(place.Link);
-        place.Error = error;
-        _executor.Queue(place);
+        _queue.Remove(slot.Link);
+        slot.Error = error;
+        _executor.Queue(slot);
     }
 
     /// <summary>One write in the window or in its queue. Guarded by the window's lock.</summary>
-    internal sealed class Place(string user, long bytes, long deadlineTick) : TaskCompletionSource, IThreadPoolWorkItem
+    internal sealed class Reservation(string user, long bytes, long deadlineTick)
+        : TaskCompletionSource, IThreadPoolWorkItem
     {
         public string User => user;
 
@@ -220,7 +221,7 @@ internal sealed class LogWindow
 
         public long DeadlineTick => deadlineTick;
 
-        public LinkedListNode<Place> Link => field ??= new(this);
+        public LinkedListNode<Reservation> Link => field ??= new(this);
 
         public bool MustWait { get; set; }
 

@@ -21,7 +21,7 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     /// <summary>
     /// Limits growth in flight to a fraction of the free quota, because other nodes propose concurrently.
     /// </summary>
-    private const int RoomDivisor = 4;
+    private const int SpaceDivisor = 4;
 
     /// <summary>The account of commands that rewrite stored values. No user name contains a line break.</summary>
     private const string SharedAccount = "\n";
@@ -47,14 +47,14 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private long HeldBytes => machine.Engine.BytesUsed + machine.LeaseBytes;
 
-    private long TombstoneRoom => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
+    private long TombstoneSpace => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
     /// <summary>
     /// Whether an in-memory engine holds too much unused memory, which readers or maintenance must release first.
     /// </summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
         && held > _memory.At(machine.ClusterVersion).StateBytes
-        && held > SharedMemory.WithWaste(engine.DataBytes);
+        && held > MemoryArbiter.WithWaste(engine.DataBytes);
 
     /// <summary>
     /// Whether only uncompactable history exceeds the quota. The newest revision's tombstones survive compaction, so a
@@ -110,12 +110,12 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         null when IsRefusalLikely(command, cost) || NeedsReserveForKeys(command, cost) => new(GateAction.Preview),
         { Refusal: { } refusal } => new(GateAction.Refuse, refusal),
         { IsRetry: true } => new(GateAction.AdmitRetry),
-        _ when !HasSessionRoom(command, cost) => new(GateAction.RefuseSession),
+        _ when !HasSessionSpace(command, cost) => new(GateAction.RefuseSession),
         { TakesOthersReserve: true } => Refuse(CommandStatus.SpaceExceeded),
         _ when !cost.ResponseFits(_memory.ResponseBytes) => Refuse(CommandStatus.ResponseTooLarge),
-        _ when cost.TombstoneBytes > TombstoneRoom => TrimOrRefuse(
-            SharedMemory.WithoutWaste(_memory.DeletingStateBytes - cost.TombstoneBytes), CommandStatus.DeleteTooLarge),
-        _ when cost.LeaseBytes > 0 && !HasLeaseRoom(command) =>
+        _ when cost.TombstoneBytes > TombstoneSpace => TrimOrRefuse(
+            MemoryArbiter.WithoutWaste(_memory.DeletingStateBytes - cost.TombstoneBytes), CommandStatus.DeleteTooLarge),
+        _ when cost.LeaseBytes > 0 && !HasLeaseSpace(command) =>
             Refuse(IsGrant(command) ? CommandStatus.TooManyLeases : CommandStatus.SpaceExceeded),
         _ => DecideOnGrowth(command, cost),
     };
@@ -170,9 +170,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private GateDecision DecideOnGrowth(Command command, in CommandCost cost)
     {
         var isLimited = options.EngineBytesMax < long.MaxValue && cost.GrowthBytes > 0;
-        var room = isLimited ? Quota - machine.BytesUsed : long.MaxValue;
-        var isFull = room < 0 && !IsTrimmingStuck;
-        room = Math.Max(room, 0);
+        var space = isLimited ? Quota - machine.BytesUsed : long.MaxValue;
+        var isFull = space < 0 && !IsTrimmingStuck;
+        space = Math.Max(space, 0);
 
         // One command may exceed the quota and raise the alarm, but not by the large amount that rewriting stored
         // values can add.
@@ -186,8 +186,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             // needs.
             true when command.Session is not { Sequence: 1 } => Refuse(CommandStatus.SpaceExceeded),
             _ when isLimited && AwaitsMemory => new(GateAction.Wait),
-            _ when growth > room => TrimOrRefuse(Quota - growth, CommandStatus.SpaceExceeded),
-            _ when IsReserved(cost) && !TryReserve(AccountOf(command, cost), cost, room) => new(GateAction.Wait),
+            _ when growth > space => TrimOrRefuse(Quota - growth, CommandStatus.SpaceExceeded),
+            _ when IsReserved(cost) && !TryReserve(AccountOf(command, cost), cost, space) => new(GateAction.Wait),
             _ => new(GateAction.Admit),
         };
     }
@@ -219,12 +219,12 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
             ? user
             : null;
 
-    private bool HasSessionRoom(Command command, in CommandCost cost) => command.Session is null
+    private bool HasSessionSpace(Command command, in CommandCost cost) => command.Session is null
         || machine.SessionBytes
             <= (cost.ResponseBytes >= ReservedBytesMin ? _memory.SessionPressureBytes : _memory.SessionBytes)
         || HasReserve(command, machine.SessionBytes, _memory.SessionBytes, static holder => holder.SessionBytes);
 
-    private bool HasLeaseRoom(Command command) =>
+    private bool HasLeaseSpace(Command command) =>
         machine.LeaseBytes <= (IsGrant(command) ? _memory.LeaseGrantBytes : _memory.LeaseBytes)
         || HasReserve(command, machine.LeaseBytes, _memory.LeaseBytes, static holder => holder.LeaseBytes);
 
@@ -275,15 +275,15 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         }
     }
 
-    private bool TryReserve(string account, in CommandCost cost, long room)
+    private bool TryReserve(string account, in CommandCost cost, long space)
     {
         // A lagging follower overestimates the free quota, so a fixed limit applies too.
-        var growthMax = room == long.MaxValue ? room : Math.Min(room / RoomDivisor, _memory.ProposalBytes / 2);
+        var growthMax = space == long.MaxValue ? space : Math.Min(space / SpaceDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
             var growthBytes = _growthBytes.GetValueOrDefault(account);
             if (growthBytes > growthMax || _responseBytes + cost.ResponseBytes > _memory.ResponseBytes
-                || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneRoom))
+                || (cost.TombstoneBytes > 0 && _tombstoneBytes + cost.TombstoneBytes > TombstoneSpace))
             {
                 return false;
             }

@@ -25,7 +25,7 @@ internal enum HelloVerdict
 
 /// <summary>
 /// Decides what a peer's hello means, given this node's identity file and membership. It has no side effects:
-/// <see cref="PeerLedger"/> acts on the results, and the identity model in the tests explores them.
+/// <see cref="PeerIncarnationStore"/> acts on the results, and the identity model in the tests explores them.
 /// </summary>
 /// <param name="Reachable">The nodes that the transport connects to.</param>
 internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, IReadOnlyList<ulong> Reachable)

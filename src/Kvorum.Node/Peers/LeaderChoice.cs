@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// <param name="Fitness">The voter's recent report, which has its second-worst times; null if there is none.</param>
 /// <param name="IsCaughtUp">It responds, may vote, and could take over without delay.</param>
 /// <param name="AckTime">Microseconds that it takes to acknowledge an entry.</param>
-internal sealed record Rival(ulong Node, Fitness? Fitness, bool IsCaughtUp, long AckTime)
+internal sealed record TransferCandidate(ulong Node, Fitness? Fitness, bool IsCaughtUp, long AckTime)
 {
     public int Priority => Fitness?.Priority ?? NodeOptions.LeaderPriorityDefault;
 }
@@ -59,14 +59,14 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     /// Follows the other voters' health, in every role. Each relapse doubles the time for which a voter must stay
     /// healthy before its priority or latency counts.
     /// </summary>
-    public void Observe(long now, IReadOnlyList<Rival> rivals)
+    public void Observe(long now, IReadOnlyList<TransferCandidate> voters)
     {
-        ulong[] gone = [.. _health.Keys.Where(node => rivals.All(rival => rival.Node != node))];
+        ulong[] gone = [.. _health.Keys.Where(node => voters.All(voter => voter.Node != node))];
         Array.ForEach(gone, node => _health.Remove(node));
-        foreach (var rival in rivals)
+        foreach (var voter in voters)
         {
-            var health = _health.GetValueOrDefault(rival.Node, new Health(null, SteadyMin * timeout));
-            _health[rival.Node] = (rival.Fitness is { IsDiskWell: true }, health.Since) switch
+            var health = _health.GetValueOrDefault(voter.Node, new Health(null, SteadyMin * timeout));
+            _health[voter.Node] = (voter.Fitness is { IsDiskWell: true }, health.Since) switch
             {
                 (true, null) => health with { Since = now },
                 (false, { } since) => new Health(null, Longer(health.Wait, now - since - health.Wait, SteadyMin)),
@@ -76,24 +76,25 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     }
 
     /// <summary>Ranks a voter as the target of a requested transfer. A higher rank is better.</summary>
-    public int RankOf(Rival rival, Fitness own, IReadOnlyList<Rival> rivals) =>
-        !rival.IsCaughtUp || rival.Fitness is { IsDiskWell: false } ? 0
-        : 1 + (2 * rival.Priority)
-            + (rivals.Any(other => IsClearlyFaster(CostOf(other, own, rivals), CostOf(rival, own, rivals))) ? 0 : 1);
+    public int RankOf(TransferCandidate voter, Fitness own, IReadOnlyList<TransferCandidate> voters) =>
+        !voter.IsCaughtUp || voter.Fitness is { IsDiskWell: false } ? 0
+        : 1 + (2 * voter.Priority)
+            + (voters.Any(other => IsClearlyFaster(CostOf(other, own, voters), CostOf(voter, own, voters))) ? 0 : 1);
 
     /// <param name="own">The leader's fitness, with its best times, so that noise favors keeping the leader.</param>
     /// <param name="isBusy">
     /// Whether the leader's load could explain its times. That load would move to any successor.
     /// </param>
     /// <returns>The transfer to start, or null to remain leader.</returns>
-    public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<Rival> rivals)
+    public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<TransferCandidate> voters)
     {
         // Cap the elapsed time: one sample after a process pause says little about the entire pause.
         var elapsed = Math.Min(now - _decidedAt, timeout);
         _decidedAt = now;
-        Rival[] ready = [.. rivals.Where(rival => rival is { IsCaughtUp: true, Fitness: not { IsDiskFull: true } })];
-        var move = ForDisk(elapsed, own, ready, rivals) ?? ForPriority(now, own, ready, rivals)
-            ?? ForLatency(now, elapsed, own, isBusy, ready, rivals);
+        TransferCandidate[] ready =
+            [.. voters.Where(voter => voter is { IsCaughtUp: true, Fitness: not { IsDiskFull: true } })];
+        var move = ForDisk(elapsed, own, ready, voters) ?? ForPriority(now, own, ready, voters)
+            ?? ForLatency(now, elapsed, own, isBusy, ready, voters);
         if (move is null || now < _pauses[(int)move.Reason].Until)
         {
             return null;
@@ -108,11 +109,12 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         return move;
     }
 
-    private LeaderMove? ForDisk(long elapsed, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    private LeaderMove? ForDisk(
+        long elapsed, Fitness own, TransferCandidate[] ready, IReadOnlyList<TransferCandidate> voters)
     {
-        var better = ready.Where(rival => own.IsDiskFull || (own.IsDiskSlow && 2 * rival.AckTime <= own.Sync));
+        var better = ready.Where(voter => own.IsDiskFull || (own.IsDiskSlow && 2 * voter.AckTime <= own.Sync));
         var reason = own.IsDiskFull ? LeaderMoveReason.FullDisk : LeaderMoveReason.SlowDisk;
-        var best = better.MaxBy(rival => (RankOf(rival, own, rivals), -rival.AckTime));
+        var best = better.MaxBy(voter => (RankOf(voter, own, voters), -voter.AckTime));
 
         // Every disk stalls occasionally, so require the leader's disk to be the slower one most of the time.
         _slowDiskFor = Math.Clamp(_slowDiskFor + (best is null ? -elapsed : elapsed), 0, DiskConfirmation * timeout);
@@ -121,7 +123,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             : null;
     }
 
-    private LeaderMove? ForPriority(long now, Fitness own, Rival[] ready, IReadOnlyList<Rival> rivals)
+    private LeaderMove? ForPriority(
+        long now, Fitness own, TransferCandidate[] ready, IReadOnlyList<TransferCandidate> voters)
     {
         // Wait after a transfer, so that its requester sees the result and a stopping predecessor has time to exit.
         if (now - _transferredAt < TenureMin * timeout)
@@ -129,26 +132,27 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        var higher = ready.Where(rival => rival.Priority > own.Priority && CostOf(rival, own, rivals) is not null
-            && (own.Priority == 0 ? rival.Fitness is { IsDiskWell: true } : IsSteady(now, rival)));
-        return higher.MaxBy(rival => RankOf(rival, own, rivals)) is { } best
+        var higher = ready.Where(voter => voter.Priority > own.Priority && CostOf(voter, own, voters) is not null
+            && (own.Priority == 0 ? voter.Fitness is { IsDiskWell: true } : IsSteady(now, voter)));
+        return higher.MaxBy(voter => RankOf(voter, own, voters)) is { } best
             ? new LeaderMove(best.Node, LeaderMoveReason.Priority, own.Priority, best.Priority)
             : null;
     }
 
     private LeaderMove? ForLatency(
-        long now, long elapsed, Fitness own, bool isBusy, Rival[] ready, IReadOnlyList<Rival> rivals)
+        long now, long elapsed, Fitness own, bool isBusy, TransferCandidate[] ready,
+        IReadOnlyList<TransferCandidate> voters)
     {
         // Both ends measure a link. Taking the lower value compensates for a clock that runs at the wrong rate.
         (ulong, long)[] trips =
         [
             .. own.RoundTrips.Select(trip => (trip.Node, Math.Min(
-                trip.Time, rivals.FirstOrDefault(rival => rival.Node == trip.Node)?.Fitness?.RoundTripTo(self) ?? 0))),
+                trip.Time, voters.FirstOrDefault(voter => voter.Node == trip.Node)?.Fitness?.RoundTripTo(self) ?? 0))),
         ];
-        var cost = CostOf(self, own with { RoundTrips = trips }, own, rivals);
-        var best = ready.Where(rival => movesForLatency && rival.Priority == own.Priority && IsSteady(now, rival))
-            .Select(rival => (rival.Node, Cost: CostOf(rival, own, rivals)))
-            .Where(rival => IsClearlyFaster(rival.Cost, cost)).OrderBy(rival => rival.Cost).FirstOrDefault();
+        var cost = CostOf(self, own with { RoundTrips = trips }, own, voters);
+        var best = ready.Where(voter => movesForLatency && voter.Priority == own.Priority && IsSteady(now, voter))
+            .Select(voter => (voter.Node, Cost: CostOf(voter, own, voters)))
+            .Where(voter => IsClearlyFaster(voter.Cost, cost)).OrderBy(voter => voter.Cost).FirstOrDefault();
         if (best.Cost is not { } bestCost)
         {
             _outdoneFor = 0;
@@ -170,8 +174,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             : null;
     }
 
-    private bool IsSteady(long now, Rival rival) => rival.Fitness is { IsDiskWell: true, IsBehind: false }
-        && _health.TryGetValue(rival.Node, out var health) && now - health.Since >= health.Wait;
+    private bool IsSteady(long now, TransferCandidate voter) => voter.Fitness is { IsDiskWell: true, IsBehind: false }
+        && _health.TryGetValue(voter.Node, out var health) && now - health.Since >= health.Wait;
 
     /// <summary>Doubles the previous wait, or resets it to the minimum after a long stable period.</summary>
     private long Longer(long wait, long calm, int timeoutsMin) => Math.Clamp(
@@ -179,25 +183,25 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
 
     private static bool IsClearlyFaster(long? cost, long? than) => cost + (cost / 2) + GainMin < than;
 
-    private long? CostOf(Rival rival, Fitness own, IReadOnlyList<Rival> rivals) =>
-        rival.Fitness is { } fitness ? CostOf(rival.Node, fitness, own, rivals) : null;
+    private long? CostOf(TransferCandidate voter, Fitness own, IReadOnlyList<TransferCandidate> voters) =>
+        voter.Fitness is { } fitness ? CostOf(voter.Node, fitness, own, voters) : null;
 
     /// <summary>The commit latency with this node as leader; null if it does not reach a majority.</summary>
-    private long? CostOf(ulong node, Fitness fitness, Fitness own, IReadOnlyList<Rival> rivals)
+    private long? CostOf(ulong node, Fitness fitness, Fitness own, IReadOnlyList<TransferCandidate> voters)
     {
         List<long> durable = [fitness.Sync];
         foreach (var (peer, time) in fitness.RoundTrips)
         {
-            var rival = rivals.FirstOrDefault(rival => rival.Node == peer);
-            if (peer != node && (rival is not null || peer == self))
+            var voter = voters.FirstOrDefault(voter => voter.Node == peer);
+            if (peer != node && (voter is not null || peer == self))
             {
-                var follower = rival is null ? own : rival.Fitness;
+                var follower = voter is null ? own : voter.Fitness;
                 durable.Add(time + (follower?.Stall + follower?.Sync ?? 0));
             }
         }
 
         durable.Sort();
-        var majority = ((rivals.Count + 1) / 2) + 1;
+        var majority = ((voters.Count + 1) / 2) + 1;
         return durable.Count >= majority ? fitness.Stall + durable[majority - 1] : null;
     }
 

@@ -16,7 +16,7 @@ internal sealed class StallMeter(long tick)
     private long _working;
     private long _calmStall;
 
-    public SampleWindow Stalls { get; } = new(FitnessBook.SamplesMax);
+    public SampleWindow Stalls { get; } = new(PeerFitnessTable.SamplesMax);
 
     /// <summary>Turns took more than half of the last round.</summary>
     public bool IsBusy { get; private set; }

@@ -10,9 +10,9 @@ namespace Kvorum.Node;
 /// </summary>
 /// <param name="catchUp">Completes once this node has applied all that was committed before the call.</param>
 internal sealed class Admission(
-    NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusBoard board,
+    NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusPublisher status,
     NodeMetrics metrics, Func<TimeSpan, long> deadlineTick, Func<TimeSpan, CancellationToken, Task> catchUp,
-    Func<ApplierQuestion<CommandPreview>, CancellationToken, Task<CommandPreview>> askApplier,
+    Func<ApplierQuery<CommandPreview>, CancellationToken, Task<CommandPreview>> askApplier,
     Func<Command, ProposalTimeline?, TimeSpan, CancellationToken, Task<CommandResult>> submit)
 {
     private readonly LogWindow _window = new(options, executor);
@@ -32,7 +32,7 @@ internal sealed class Admission(
             : AdmitAsync(command, timeline, timeout, cancel);
     }
 
-    public void OnTurn(long tick) => _window.OnTurn(tick, board.Current);
+    public void OnTurn(long tick) => _window.OnTurn(tick, status.Current);
 
     public void Stop(string reason)
     {
@@ -51,16 +51,16 @@ internal sealed class Admission(
     {
         var user = LogWindow.UserOf(command);
         var queue = command is LeaseRenew ? RenewalQueueOf(user) : user;
-        var place = _window.Enter(queue, bytes, deadlineTick(timeout / 4 * 3));
+        var slot = _window.Enter(queue, bytes, deadlineTick(timeout / 4 * 3));
         var lastIndex = 0UL;
         try
         {
-            if (place.MustWait)
+            if (slot.MustWait)
             {
                 var start = time.GetTimestamp();
                 Interlocked.Increment(ref metrics.ProposalsPaced);
                 OnWait?.Invoke(LoadResource.Log, user);
-                await place.Task.WaitAsync(cancel).ConfigureAwait(false);
+                await slot.Task.WaitAsync(cancel).ConfigureAwait(false);
                 timeout -= time.GetElapsedTime(start);
             }
 
@@ -68,12 +68,12 @@ internal sealed class Admission(
         }
         catch (Exception e) when (e is OutcomeUnknownException or OperationCanceledException)
         {
-            lastIndex = board.Current.LastLogIndex;
+            lastIndex = status.Current.LastLogIndex;
             throw;
         }
         finally
         {
-            _window.Leave(place, lastIndex);
+            _window.Leave(slot, lastIndex);
         }
     }
 
@@ -108,8 +108,8 @@ internal sealed class Admission(
             var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
             if (decision.Action is GateAction.Preview)
             {
-                var question = new ApplierQuestion<CommandPreview>(_ => gate.Preview(command, cost), executor);
-                decision = gate.Decide(command, cost, await askApplier(question, cancel).ConfigureAwait(false));
+                var query = new ApplierQuery<CommandPreview>(_ => gate.Preview(command, cost), executor);
+                decision = gate.Decide(command, cost, await askApplier(query, cancel).ConfigureAwait(false));
             }
 
             var left = timeout - time.GetElapsedTime(start);
@@ -184,7 +184,7 @@ internal sealed class Admission(
                 return;
             }
 
-            _window.ReleaseOnceApplied(board.Current.LastLogIndex, () => gate.Release(account, cost));
+            _window.ReleaseOnceApplied(status.Current.LastLogIndex, () => gate.Release(account, cost));
         },
         CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 }

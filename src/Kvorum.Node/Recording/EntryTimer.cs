@@ -40,7 +40,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
         var now = _time.GetTimestamp();
-        NoteForwards(input, effects, now);
+        RecordForwards(input, effects, now);
         if (effects.Append.Count > 0)
         {
             Start(raft, input, effects, now);
@@ -58,7 +58,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
         }
     }
 
-    private void NoteForwards(Input input, Effects effects, long now)
+    private void RecordForwards(Input input, Effects effects, long now)
     {
         if (input is Propose propose && effects.Proposed is { Result: ProposeResult.Forwarded })
         {

@@ -35,7 +35,7 @@ internal sealed class LineRing(int bytesMax)
 
     /// <summary>Adds a line made of three parts; together they must fit.</summary>
     public void Add(
-        long sequence, long micros, bool isWhole, ReadOnlySpan<byte> head, ReadOnlySpan<byte> fields,
+        long sequence, long micros, bool isFull, ReadOnlySpan<byte> head, ReadOnlySpan<byte> fields,
         ReadOnlySpan<byte> tail)
     {
         var length = head.Length + fields.Length + tail.Length;
@@ -45,8 +45,8 @@ internal sealed class LineRing(int bytesMax)
             _firstLine++;
         }
 
-        MakeRoom(length);
-        _lines[_nextLine % _lines.Length] = new Line(sequence, micros, _nextByte, length, isWhole);
+        EnsureCapacity(length);
+        _lines[_nextLine % _lines.Length] = new Line(sequence, micros, _nextByte, length, isFull);
         _nextLine++;
         Put(head);
         Put(fields);
@@ -91,7 +91,7 @@ internal sealed class LineRing(int bytesMax)
         _nextByte += part.Length;
     }
 
-    private void MakeRoom(int length)
+    private void EnsureCapacity(int length)
     {
         if (_nextLine - _firstLine == _lines.Length)
         {
@@ -131,6 +131,6 @@ internal sealed class LineRing(int bytesMax)
 
     /// <param name="Micros">The line's timestamp, in microseconds.</param>
     /// <param name="Start">Bytes that were written before this line.</param>
-    /// <param name="IsWhole">Whether the line is a full state rather than a delta.</param>
-    public readonly record struct Line(long Sequence, long Micros, long Start, int Length, bool IsWhole);
+    /// <param name="IsFull">Whether the line is a full state rather than a delta.</param>
+    public readonly record struct Line(long Sequence, long Micros, long Start, int Length, bool IsFull);
 }

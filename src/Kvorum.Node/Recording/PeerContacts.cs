@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// peer's silence.
 /// </summary>
 internal sealed class PeerContacts(
-    NodeId own, int electionTicks, TimeSpan tickInterval, NodeNames names, Action<Note> record)
+    NodeId own, int electionTicks, TimeSpan tickInterval, NodeNames names, Action<RecordedMessage> record)
 {
     public const string Lost = "contact-lost";
     public const string Regained = "contact-regained";
@@ -23,7 +23,7 @@ internal sealed class PeerContacts(
     private readonly List<Contact> _contacts = [];
 
     /// <summary>A message or a handshake has arrived.</summary>
-    public void OnHeard(RaftNode raft, NodeId peer, long now, bool isHandshake = false)
+    public void OnContact(RaftNode raft, NodeId peer, long now, bool isHandshake = false)
     {
         if (Find(peer) is not { } contact)
         {
@@ -44,13 +44,13 @@ internal sealed class PeerContacts(
             return;
         }
 
-        contact.HeardAt = now;
+        contact.ContactAt = now;
         contact.ExpectedSince = IsExpected(raft, peer) ? now : null;
         contact.LedTerm = raft.Leader == peer ? raft.Term : null;
         if (contact.IsLost)
         {
             contact.IsLost = false;
-            record(new Note(Regained, $"is in contact with {names.Of(peer)} again") { Peer = peer });
+            record(new RecordedMessage(Regained, $"is in contact with {names.Of(peer)} again") { Peer = peer });
         }
     }
 
@@ -90,18 +90,18 @@ internal sealed class PeerContacts(
     private void Lose(Contact contact, long now, bool isDisconnected)
     {
         // The last message does not indicate the time of failure if no messages were expected for a while after it.
-        var isDated = (contact.ExpectedSince ?? now) - contact.HeardAt <= _silentTicksMax;
+        var isDated = (contact.ExpectedSince ?? now) - contact.ContactAt <= _silentTicksMax;
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");
         var why = isDisconnected ? "the connection broke" : "it does not respond";
         contact.IsLost = true;
         contact.IsDisconnected = isDisconnected;
-        record(new Note(Lost, $"lost contact with {who}: {why}", IsWarning: true)
+        record(new RecordedMessage(Lost, $"lost contact with {who}: {why}", IsWarning: true)
         {
             Peer = contact.Peer,
             LedTerm = led,
             IsDisconnected = isDisconnected,
-            Silence = isDated ? TimeSpan.FromTicks((now - contact.HeardAt) * tickInterval.Ticks) : null,
+            Silence = isDated ? TimeSpan.FromTicks((now - contact.ContactAt) * tickInterval.Ticks) : null,
         });
     }
 
@@ -122,7 +122,7 @@ internal sealed class PeerContacts(
     {
         public NodeId Peer => peer;
 
-        public long HeardAt { get; set; }
+        public long ContactAt { get; set; }
 
         /// <summary>
         /// The tick since which a message is expected; null while the peer has no reason to send any.

@@ -41,7 +41,7 @@ public sealed class Recording
     private const int HeadBytes = 256;
 
     /// <summary>The interval at which a node records its full state, so that a reader can start at any point.</summary>
-    private static readonly TimeSpan WholeStateInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FullStateInterval = TimeSpan.FromSeconds(10);
 
     private static readonly SearchValues<char> KindCharacters = SearchValues.Create("abcdefghijklmnopqrstuvwxyz-");
 
@@ -54,8 +54,8 @@ public sealed class Recording
     private readonly byte[] _name;
     private readonly byte[] _head;
     private long _newest;
-    private byte[] _whole = [];
-    private long _wholeAt = long.MinValue / 2;
+    private byte[] _fullState = [];
+    private long _fullAt = long.MinValue / 2;
     private TaskCompletionSource? _news;
     private int _wasRead;
 
@@ -140,7 +140,7 @@ public sealed class Recording
     {
         ArgumentNullException.ThrowIfNull(lines);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
-        var room = Math.Min(bytesMax, ReadBytesMax);
+        var bytesLeft = Math.Min(bytesMax, ReadBytesMax);
         Volatile.Write(ref _wasRead, 1);
         lock (_lock)
         {
@@ -153,13 +153,13 @@ public sealed class Recording
                     || (message < _messages.End && _messages[message].Sequence < _rest[other].Sequence);
                 var ring = isMessage ? _messages : _rest;
                 ref readonly var line = ref ring[isMessage ? message++ : other++];
-                if (line.Length > room && last != after)
+                if (line.Length > bytesLeft && last != after)
                 {
                     break;
                 }
 
                 ring.CopyTo(line, lines);
-                room -= line.Length;
+                bytesLeft -= line.Length;
                 last = line.Sequence;
             }
 
@@ -179,7 +179,7 @@ public sealed class Recording
             for (var number = _rest.End - 1; number >= _rest.Begin; number--)
             {
                 ref readonly var line = ref _rest[number];
-                if (line.IsWhole && line.Micros <= from)
+                if (line.IsFull && line.Micros <= from)
                 {
                     return line.Sequence - 1;
                 }
@@ -212,13 +212,13 @@ public sealed class Recording
     internal bool TakeWasRead() => Interlocked.Exchange(ref _wasRead, 0) == 1;
 
     /// <summary>Whether the next recorded state should be a full one rather than a delta.</summary>
-    internal bool IsWholeStateDue
+    internal bool IsFullStateDue
     {
         get
         {
             lock (_lock)
             {
-                return IsOlder(Micros(), WholeStateInterval);
+                return IsOlder(Micros(), FullStateInterval);
             }
         }
     }
@@ -227,8 +227,8 @@ public sealed class Recording
     /// Adds the replica's state. An oversized state is skipped, because an exception would stop the replica.
     /// </summary>
     /// <param name="fields">An object with the event's own fields.</param>
-    /// <param name="isWhole">Whether this is the full state rather than a delta.</param>
-    internal void AddState(ReadOnlySpan<byte> fields, bool isWhole)
+    /// <param name="isFull">Whether this is the full state rather than a delta.</param>
+    internal void AddState(ReadOnlySpan<byte> fields, bool isFull)
     {
         if (!Fits(fields))
         {
@@ -237,10 +237,10 @@ public sealed class Recording
 
         lock (_lock)
         {
-            Append("state"u8, fields, Micros(), isWhole);
-            if (isWhole)
+            Append("state"u8, fields, Micros(), isFull);
+            if (isFull)
             {
-                _whole = fields.ToArray();
+                _fullState = fields.ToArray();
             }
         }
     }
@@ -258,17 +258,17 @@ public sealed class Recording
         lock (_lock)
         {
             var now = Micros();
-            if (_whole.Length > 0 && IsOlder(now, 2 * WholeStateInterval))
+            if (_fullState.Length > 0 && IsOlder(now, 2 * FullStateInterval))
             {
                 // The replica is no longer running. Repeat its last full state for readers that start here.
-                Append("state"u8, _whole, now, isWhole: true);
+                Append("state"u8, _fullState, now, isFull: true);
             }
 
-            Append(kind, fields, now, isWhole: false);
+            Append(kind, fields, now, isFull: false);
             if (isHistory)
             {
                 var head = Head(kind, now, _newest, hasFields: fields.Length > 2);
-                _history.Add(_newest, now, isWhole: false, head, fields[1..], "\n"u8);
+                _history.Add(_newest, now, isFull: false, head, fields[1..], "\n"u8);
             }
         }
     }
@@ -293,16 +293,16 @@ public sealed class Recording
     private bool Fits(ReadOnlySpan<byte> fields) => fields.Length <= EventBytesMax - _head.Length;
 
     /// <summary>Whether the last full state is older than the given age, or the clock was set back since.</summary>
-    private bool IsOlder(long now, TimeSpan than) => now < _wholeAt || now - _wholeAt >= (long)than.TotalMicroseconds;
+    private bool IsOlder(long now, TimeSpan than) => now < _fullAt || now - _fullAt >= (long)than.TotalMicroseconds;
 
     private long Micros() => (_time.GetUtcNow() - _origin).Ticks / TimeSpan.TicksPerMicrosecond;
 
-    private void Append(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields, long now, bool isWhole)
+    private void Append(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields, long now, bool isFull)
     {
         var ring = kind.SequenceEqual("message"u8) ? _messages : _rest;
         var head = Head(kind, now, _newest + 1, hasFields: fields.Length > 2);
-        ring.Add(++_newest, now, isWhole, head, fields[1..], "\n"u8);
-        _wholeAt = isWhole ? now : _wholeAt;
+        ring.Add(++_newest, now, isFull, head, fields[1..], "\n"u8);
+        _fullAt = isFull ? now : _fullAt;
         _news?.TrySetResult();
         _news = null;
     }

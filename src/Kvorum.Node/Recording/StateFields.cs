@@ -23,22 +23,22 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     private readonly (EntryId Id, string Text)[] _texts = new (EntryId, string)[EntriesMax];
     private Membership? _membership;
     private NodeId[] _lost = []; // Copy-on-write.
-    private NodeId[]? _toldLost;
+    private NodeId[]? _recordedLost;
     private readonly long _timerTicks = TimerInterval.Ticks / tick.Ticks;
-    private Figures _told;
-    private long _toldAt;
-    private long _toldTimer;
+    private Scalars _last;
+    private long _recordedAt;
+    private long _recordedTimer;
     private Role _role;
     private int _votes;
 
-    public bool IsLeading => _told.Role == "leader";
+    public bool IsLeading => _last.Role == "leader";
 
     /// <summary>
     /// Whether a change, such as a new role or leader, should be recorded immediately. Checked after each step.
     /// </summary>
     public bool IsUrgent(RaftNode raft) =>
-        raft.Role != _role || raft.Term.Value != _told.Term
-        || raft.Leader != _told.Leader || raft.VotedFor != _told.Vote
+        raft.Role != _role || raft.Term.Value != _last.Term
+        || raft.Leader != _last.Leader || raft.VotedFor != _last.Vote
         || !ReferenceEquals(raft.Membership, _membership)
         || (_role is Role.PreCandidate or Role.Candidate && CountVotes(raft) != _votes);
 
@@ -53,10 +53,10 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     /// <returns>Whether it has changes that are worth recording.</returns>
     public bool Update(RaftNode raft, long ticks)
     {
-        var before = _told;
+        var before = _last;
         var isLeader = raft.Role is Role.Leader;
         _role = raft.Role;
-        _told = new Figures(
+        _last = new Scalars(
             raft.Role switch
             {
                 Role.Leader => "leader",
@@ -69,65 +69,65 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
             isLeader ? 0 : ticks - raft.ElectionElapsedTicks, ticks);
 
         var votes = CountVotes(raft);
-        var isNews = votes != _votes;
+        var hasChanged = votes != _votes;
         _votes = votes;
         if (!ReferenceEquals(raft.Membership, _membership))
         {
             _membership = raft.Membership;
-            isNews |= _members.Update(json => WriteMembers(json, _membership));
+            hasChanged |= _members.Update(json => WriteMembers(json, _membership));
         }
 
-        if (!ReferenceEquals(_lost, _toldLost))
+        if (!ReferenceEquals(_lost, _recordedLost))
         {
-            _toldLost = _lost;
-            isNews |= _unconnected.Update(WriteUnconnected);
+            _recordedLost = _lost;
+            hasChanged |= _unconnected.Update(WriteUnconnected);
         }
 
-        if (_told.Last != before.Last || _told.Start != before.Start || !_log.IsThere)
+        if (_last.Last != before.Last || _last.Start != before.Start || !_log.HasValue)
         {
-            isNews |= _log.Update(json => WriteLog(json, raft));
+            hasChanged |= _log.Update(json => WriteLog(json, raft));
         }
 
         if (isLeader)
         {
-            isNews |= _peers.Update(json => WritePeers(json, raft));
+            hasChanged |= _peers.Update(json => WritePeers(json, raft));
         }
         else
         {
             _peers.Clear();
         }
 
-        return isNews || _told with { TimerBegan = before.TimerBegan, Ticks = before.Ticks } != before
-            || (_told.TimerBegan != _toldTimer && ticks - _toldAt >= _timerTicks);
+        return hasChanged || _last with { TimerBegan = before.TimerBegan, Ticks = before.Ticks } != before
+            || (_last.TimerBegan != _recordedTimer && ticks - _recordedAt >= _timerTicks);
     }
 
     public void BeginMending(ulong term, ulong last) =>
-        _told = new Figures { Role = "mending", Term = term, Last = new EntryId(new Term(term), new LogIndex(last)) };
+        _last = new Scalars { Role = "mending", Term = term, Last = new EntryId(new Term(term), new LogIndex(last)) };
 
     public void End()
     {
-        _told = _told with { Role = "stopped", Leader = null };
+        _last = _last with { Role = "stopped", Leader = null };
         _peers.Clear();
         _votes = 0;
     }
 
     /// <summary>Writes the full state, or only the scalar fields and the collections that changed.</summary>
-    public void Write(Utf8JsonWriter json, bool isWhole)
+    public void Write(Utf8JsonWriter json, bool isFull)
     {
-        _toldAt = _told.Ticks;
-        _toldTimer = _told.TimerBegan;
-        json.WriteString("role"u8, _told.Role);
-        json.WriteNumber("term"u8, _told.Term);
-        json.WriteString("vote"u8, names.Of(_told.Vote));
-        json.WriteString("leader"u8, names.Of(_told.Leader));
-        json.WriteNumber("commit"u8, _told.Commit);
-        json.WriteNumber("applied"u8, _told.Applied);
-        json.WriteNumber("last"u8, _told.Last.Index.Value);
-        json.WriteNumber("start"u8, _told.Start);
-        if (_told.Timeout > 0 && _told.Role != "stopped")
+        _recordedAt = _last.Ticks;
+        _recordedTimer = _last.TimerBegan;
+        json.WriteString("role"u8, _last.Role);
+        json.WriteNumber("term"u8, _last.Term);
+        json.WriteString("vote"u8, names.Of(_last.Vote));
+        json.WriteString("leader"u8, names.Of(_last.Leader));
+        json.WriteNumber("commit"u8, _last.Commit);
+        json.WriteNumber("applied"u8, _last.Applied);
+        json.WriteNumber("last"u8, _last.Last.Index.Value);
+        json.WriteNumber("start"u8, _last.Start);
+        if (_last.Timeout > 0 && _last.Role != "stopped")
         {
-            json.WriteNumber("timeout"u8, Milliseconds(_told.Timeout));
-            json.WriteNumber("silent"u8, Milliseconds(_told.Ticks - _told.TimerBegan));
+            json.WriteNumber("timeout"u8, Milliseconds(_last.Timeout));
+            json.WriteNumber("silent"u8, Milliseconds(_last.Ticks - _last.TimerBegan));
         }
 
         if (_votes > 0 && _membership is { } membership)
@@ -144,10 +144,10 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
             json.WriteEndArray();
         }
 
-        _peers.Write(json, "peers", isWhole);
-        _members.Write(json, "members", isWhole);
-        _log.Write(json, "log", isWhole);
-        _unconnected.Write(json, "unconnected", isWhole);
+        _peers.Write(json, "peers", isFull);
+        _members.Write(json, "members", isFull);
+        _log.Write(json, "log", isFull);
+        _unconnected.Write(json, "unconnected", isFull);
     }
 
     private long Milliseconds(long ticks) => (long)(ticks * tick.Ticks / TimeSpan.TicksPerMillisecond);
@@ -236,7 +236,7 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
         ref var known = ref _texts[index.Value % EntriesMax];
         if (known.Id != entry.Id)
         {
-            known = (entry.Id, isInMemory ? EntryWords.Of(entry, names) : "…");
+            known = (entry.Id, isInMemory ? EntryDescriptions.Of(entry, names) : "…");
         }
 
         term = entry.Term;
@@ -245,20 +245,20 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
 
     /// <param name="Timeout">The election timeout in ticks; 0 for a leader.</param>
     /// <param name="TimerBegan">The tick at which the election timer began.</param>
-    private readonly record struct Figures(
+    private readonly record struct Scalars(
         string Role, ulong Term, NodeId? Vote, NodeId? Leader, ulong Commit, ulong Applied, EntryId Last, ulong Start,
         int Timeout, long TimerBegan, long Ticks);
 
     /// <summary>A JSON field that a delta includes only if it has changed.</summary>
     private sealed class Part
     {
-        private ArrayBufferWriter<byte> _told = new();
+        private ArrayBufferWriter<byte> _last = new();
         private ArrayBufferWriter<byte> _next = new();
-        private bool _isNews;
+        private bool _hasChanged;
 
-        public bool IsThere => _told.WrittenCount > 0;
+        public bool HasValue => _last.WrittenCount > 0;
 
-        public void Clear() => _told.ResetWrittenCount();
+        public void Clear() => _last.ResetWrittenCount();
 
         public bool Update(Action<Utf8JsonWriter> write)
         {
@@ -268,19 +268,19 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
                 write(json);
             }
 
-            var isNews = !_next.WrittenSpan.SequenceEqual(_told.WrittenSpan);
-            (_told, _next) = (_next, _told);
-            _isNews |= isNews;
-            return isNews;
+            var hasChanged = !_next.WrittenSpan.SequenceEqual(_last.WrittenSpan);
+            (_last, _next) = (_next, _last);
+            _hasChanged |= hasChanged;
+            return hasChanged;
         }
 
-        public void Write(Utf8JsonWriter json, string name, bool isWhole)
+        public void Write(Utf8JsonWriter json, string name, bool isFull)
         {
-            if (IsThere && (isWhole || _isNews))
+            if (HasValue && (isFull || _hasChanged))
             {
                 json.WritePropertyName(name);
-                json.WriteRawValue(_told.WrittenSpan, skipInputValidation: true);
-                _isNews = false;
+                json.WriteRawValue(_last.WrittenSpan, skipInputValidation: true);
+                _hasChanged = false;
             }
         }
     }

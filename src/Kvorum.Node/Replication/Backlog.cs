@@ -10,25 +10,25 @@ internal sealed class Backlog
     /// <summary>
     /// The most target samples kept. At this limit, a new one is added only after an old one is reached.
     /// </summary>
-    internal const int MarksMax = 4096;
+    internal const int SamplesMax = 4096;
 
-    private readonly Queue<(LogIndex Index, long At)> _marks = new();
-    private LogIndex _marked;
+    private readonly Queue<(LogIndex Index, long At)> _samples = new();
+    private LogIndex _sampled;
 
     /// <returns>The age of the oldest entry up to the target that is not reached, in ticks; 0 for none.</returns>
     public long Age(long now, LogIndex target, LogIndex reached)
     {
-        while (_marks.TryPeek(out var oldest) && oldest.Index <= reached)
+        while (_samples.TryPeek(out var oldest) && oldest.Index <= reached)
         {
-            _marks.Dequeue();
+            _samples.Dequeue();
         }
 
-        if (target > _marked && target > reached && _marks.Count < MarksMax)
+        if (target > _sampled && target > reached && _samples.Count < SamplesMax)
         {
-            _marks.Enqueue((target, now));
-            _marked = target;
+            _samples.Enqueue((target, now));
+            _sampled = target;
         }
 
-        return _marks.TryPeek(out var mark) ? now - mark.At : 0;
+        return _samples.TryPeek(out var sample) ? now - sample.At : 0;
     }
 }

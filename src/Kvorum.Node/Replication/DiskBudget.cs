@@ -47,7 +47,7 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     {
         var engine = machine.Engine;
         if (now >= _nextTick && !_isMeasuring && options.FreeDiskBytes is { } freeBytes
-            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > SharedMemory.HistoryBytesMin))
+            && (engine.Applied.Value != _measuredIndex || engine.HistoryBytes > MemoryArbiter.HistoryBytesMin))
         {
             _nextTick = now + options.TicksOf(TimeSpan.FromSeconds(1));
             _measuredIndex = engine.Applied.Value;
@@ -104,6 +104,6 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         // The snapshot that frees the old files must fit beside them.
         return Math.Max(
             engine.KeepsRecords || share <= free ? share : free / 2,
-            HistoryTrimmer.LimitThatKeeps(live + Math.Max(SharedMemory.HistoryBytesMin, free / ShareDivisor)));
+            HistoryTrimmer.LimitThatKeeps(live + Math.Max(MemoryArbiter.HistoryBytesMin, free / ShareDivisor)));
     }
 }

@@ -55,7 +55,7 @@ internal sealed class HistoryTrimmer(
             state.Worker.Wake();
         }
 
-        NoteAge(now, raft);
+        RecordAge(now, raft);
         var (limit, resource) = Limit(now, engineBytesMax);
         var step = limit / StepsPerLimit;
         var shortfall = state.Machine.BytesUsed - _wantedBytes;
@@ -78,9 +78,9 @@ internal sealed class HistoryTrimmer(
             && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
         {
             _last = (0, now);
-            var question = new ApplierQuestion<long>(machine => machine.Engine.FindCompaction(excess + (3 * step)));
-            _found = question.Task;
-            state.Applier.Ask(question);
+            var query = new ApplierQuery<long>(machine => machine.Engine.FindCompaction(excess + (3 * step)));
+            _found = query.Task;
+            state.Applier.Ask(query);
             state.Worker.Wake();
         }
 
@@ -98,7 +98,7 @@ internal sealed class HistoryTrimmer(
             }
 
             _last = (revision, now);
-            var sender = StateUpkeep.SenderOf(state.Machine);
+            var sender = StateMaintenance.SenderOf(state.Machine);
             requests.Proposals.Add(new Compact(revision) { IsTrim = true, Identity = sender });
         }
     }
@@ -116,7 +116,7 @@ internal sealed class HistoryTrimmer(
         var memory = long.MaxValue;
         if (!_engine.KeepsRecords)
         {
-            var besideClients = SharedMemory.WithoutWaste(engineBytesMax) + state.Machine.LeaseBytes;
+            var besideClients = MemoryArbiter.WithoutWaste(engineBytesMax) + state.Machine.LeaseBytes;
             var alone = quota < long.MaxValue ? quota : shares.DataBytes;
             memory = Math.Max(Math.Min(alone, besideClients), LimitThatKeeps(state.Memory.KeptBytes));
         }
@@ -127,7 +127,7 @@ internal sealed class HistoryTrimmer(
         return (least, least == quota ? "quota" : least == memory ? "memory" : "disk");
     }
 
-    private void NoteAge(long now, RaftNode raft)
+    private void RecordAge(long now, RaftNode raft)
     {
         // Take no samples during the replay at startup, since those revisions were written earlier.
         var oldest = Math.Max(1, _engine.CompactedRevision);
@@ -137,7 +137,7 @@ internal sealed class HistoryTrimmer(
             _times.Add(now, _engine.Revision, oldest);
         }
 
-        diagnostics.Board.OldestRevisionAge = _times.TickOf(oldest, now) is { } tick
+        diagnostics.Status.OldestRevisionAge = _times.TickOf(oldest, now) is { } tick
             ? TimeSpan.FromTicks((now - tick) * options.TickInterval.Ticks)
             : null;
     }

@@ -38,9 +38,9 @@ internal sealed class Replica
     private readonly ReplicaPeers _peers;
     private readonly ReplicaDiagnostics _diagnostics;
     private readonly Outbox _outbox;
-    private readonly LeaderUpkeep _placement;
-    private readonly StateUpkeep _upkeep;
-    private readonly SessionClock _sessions;
+    private readonly LeaderBalancer _balancer;
+    private readonly StateMaintenance _maintenance;
+    private readonly SessionExpiryTracker _sessions;
     private readonly RoundTrips? _roundTrips;
     private readonly List<LeaseExpire> _expiredLeases = [];
     private readonly ApplyRounds _applyRounds = new();
@@ -58,7 +58,7 @@ internal sealed class Replica
     private List<PendingRead> _newReads = [];
     private IReadOnlyList<MemberRecord>? _reachable;
     private Membership _published;
-    private bool _hasNews;
+    private bool _hasActivity;
     private long _statusAt;
     private NodeId? _leader;
     private ulong _incarnation;
@@ -86,12 +86,12 @@ internal sealed class Replica
         _outbox = new Outbox(peers.Transport, peers.Fence.Withholds);
         _contacts = [.. options.Initial.Where(member => member.Node != options.Node).Select(peer => peer.ToRecord())];
         var ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
-        _sessions = new SessionClock((long)(options.SessionIdleMax.TotalSeconds * ticksPerSecond));
+        _sessions = new SessionExpiryTracker((long)(options.SessionIdleMax.TotalSeconds * ticksPerSecond));
         _roundTrips = options.RoundTripInterval is { } interval
             ? new RoundTrips(time, diagnostics.Metrics, Math.Max(1, interval.Ticks / options.TickInterval.Ticks))
             : null;
-        _placement = new LeaderUpkeep(options, raft, state.Machine, log, peers, diagnostics, input => Step(input));
-        _upkeep = new StateUpkeep(options, log, state, requests, diagnostics);
+        _balancer = new LeaderBalancer(options, raft, state.Machine, log, peers, diagnostics, input => Step(input));
+        _maintenance = new StateMaintenance(options, log, state, requests, diagnostics);
     }
 
     /// <summary>Ticks since the start: the node's logical time. Any thread.</summary>
@@ -100,7 +100,7 @@ internal sealed class Replica
     /// <summary>Runs one iteration of the loop. Returns whether the caller should publish a new status.</summary>
     public bool Turn()
     {
-        _placement.BeginTurn();
+        _balancer.BeginTurn();
         _requests.Inbox.Drain(ref _inputs, ref _newReads);
         var ticks = _clock.TakeTicks();
         var role = _raft.Role;
@@ -114,10 +114,10 @@ internal sealed class Replica
         SubmitReads();
         SubmitAdminRequests();
         _requests.Admin.Check(_raft);
-        FollowMembers();
+        UpdatePeers();
 
         _requests.Inbox.HoldReads(_requests.Reads.Count);
-        _placement.EndTurn();
+        _balancer.EndTurn();
         return IsStatusDue(ticks, role != _raft.Role || leader != _raft.Leader);
     }
 
@@ -125,8 +125,8 @@ internal sealed class Replica
     public void Publish()
     {
         _published = _raft.Membership;
-        FollowMembers();
-        _diagnostics.Board.Update(_raft, _state.Applier.StateHash);
+        UpdatePeers();
+        _diagnostics.Status.Update(_raft, _state.Applier.StateHash);
     }
 
     /// <summary>Reports to Raft whether this node has watchers, which need the commit index without delay.</summary>
@@ -146,17 +146,17 @@ internal sealed class Replica
         {
             if (input is Receive received)
             {
-                _diagnostics.Judge.OnReceived(received.Message);
+                _diagnostics.Detector.OnReceived(received.Message);
                 _state.Applier.OnReceived(received.Message, _raft);
             }
 
-            if (!_log.Room.IsFull)
+            if (!_log.Space.IsFull)
             {
                 Step(input);
             }
-            else if (!IsLost(input))
+            else if (!MustDrop(input))
             {
-                Step(input is Receive { Message: ForwardProposals } forward && !_log.Room.Admits(0)
+                Step(input is Receive { Message: ForwardProposals } forward && !_log.Space.Admits(0)
                     ? forward with { HasRoom = false }
                     : input);
             }
@@ -183,9 +183,9 @@ internal sealed class Replica
     /// <summary>Passes pending membership changes and leadership transfers to Raft.</summary>
     private void SubmitAdminRequests()
     {
-        while (CanReachLeader() && _requests.Admin.Next(_raft, _now) is { } wish)
+        while (CanReachLeader() && _requests.Admin.Next(_raft, _now) is { } request)
         {
-            Step(wish);
+            Step(request);
         }
     }
 
@@ -195,10 +195,10 @@ internal sealed class Replica
     /// </summary>
     private bool IsStatusDue(long ticks, bool hasOtherLeader)
     {
-        var isDue = hasOtherLeader || (ticks > 0 && (_hasNews || _now - _statusAt >= StatusTicksMax));
+        var isDue = hasOtherLeader || (ticks > 0 && (_hasActivity || _now - _statusAt >= StatusTicksMax));
         if (isDue)
         {
-            _hasNews = false;
+            _hasActivity = false;
             _statusAt = _now;
         }
 
@@ -209,13 +209,13 @@ internal sealed class Replica
     /// Updates the state kept about peers, such as their incarnations and durable progress, before Raft handles an
     /// input. Also reconnects if this node's own incarnation changed.
     /// </summary>
-    private void FollowDirectories(Input input)
+    private void TrackPeers(Input input)
     {
         if (input is Receive { Message: var message })
         {
             _roundTrips?.OnReceived(message);
             _state.Applier.Auth.OnReceived(message, _raft);
-            _peers.Ledger.Promises.Note(message, _raft);
+            _peers.Ledger.Promises.Record(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
                 // A member whose address changed gets no heartbeats, so it campaigns, which reveals its new address.
@@ -237,7 +237,7 @@ internal sealed class Replica
     /// <summary>
     /// Passes changes of the peer list and of leadership to the transport and the other components that track them.
     /// </summary>
-    private void FollowMembers()
+    private void UpdatePeers()
     {
         if (!ReferenceEquals(_reachable, _raft.Reachable))
         {
@@ -256,7 +256,7 @@ internal sealed class Replica
 
         if (_peers.Ledger.Awaited.Count > 0 && _raft.LastEntry.Term != NodeRecovery.InitialTerm)
         {
-            _peers.Ledger.NoteBegun();
+            _peers.Ledger.RecordClusterStarted();
         }
     }
 
@@ -270,8 +270,8 @@ internal sealed class Replica
             RequestSnapshot();
         }
 
-        _placement.OnTick(_now);
-        JudgeImpairment();
+        _balancer.OnTick(_now);
+        DetectImpairment();
         _requests.Proposals.Expire(_now);
         _requests.Reads.Expire(_now);
         _requests.Admin.Expire(_now);
@@ -281,7 +281,7 @@ internal sealed class Replica
         }
 
         TimeLeases();
-        _upkeep.OnTick(_now, _raft);
+        _maintenance.OnTick(_now, _raft);
         if ((_roundTrips is not null && _raft.Role is Role.Leader && _roundTrips.IsProbeDue(_now))
             || (_state.Applier.Restart.NeedsReadIndex && _raft.Leader is not null
                 && _now % _options.HeartbeatTicks == 0))
@@ -294,16 +294,16 @@ internal sealed class Replica
     {
         // A follower uses its own free space as an estimate of the leader's, since disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
-        var isRenewable = isLeader ? _log.Room.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Room.IsFull;
+        var isRenewable = isLeader ? _log.Space.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Space.IsFull;
         var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
         if (isRenewable && applyTicks == 0)
         {
-            _state.Leases.NoteRenewable();
+            _state.Leases.RecordRenewable();
         }
 
         if (applyTicks > _options.ElectionTicks / EarlyRenewalDivisor)
         {
-            AnswerRenewalsEarly();
+            AcknowledgeRenewalsEarly();
         }
 
         _expiredLeases.Clear();
@@ -320,34 +320,34 @@ internal sealed class Replica
         }
     }
 
-    private void AnswerRenewalsEarly()
+    private void AcknowledgeRenewalsEarly()
     {
         foreach (var (entry, seconds) in _state.Applier.Renewals.TakeCertain())
         {
             _options.Observer?.RenewalAnswered(entry.Index, seconds);
-            _requests.Proposals.Answer(entry, new(CommandStatus.Ok, _state.Machine.Engine.Revision, seconds));
+            _requests.Proposals.CompleteEarly(entry, new(CommandStatus.Ok, _state.Machine.Engine.Revision, seconds));
         }
     }
 
-    private void JudgeImpairment()
+    private void DetectImpairment()
     {
         var vitals = new Vitals(
             _raft.LastEntry.Index, _raft.DurableIndex, _raft.CommitIndex, _raft.AppliedIndex, _log.Syncs.Age,
-            _log.Room.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader,
+            _log.Space.IsRefusing, _raft.Leader is not null, _raft.Role is Role.Leader,
             _raft.Membership.Members.Count == 1);
-        var judge = _diagnostics.Judge;
-        var hasChanged = judge.Tick(_now, vitals);
-        _hasNews |= hasChanged;
-        _requests.Relay.Tick(_now, _raft.Leader?.Value, judge.IsLagging);
+        var detector = _diagnostics.Detector;
+        var hasChanged = detector.Tick(_now, vitals);
+        _hasActivity |= hasChanged;
+        _requests.Relay.Tick(_now, _raft.Leader?.Value, detector.IsLagging);
 
         // Fail waiting requests early, except writes behind a stalled apply: those are committed, so their results are
         // worth waiting for.
-        if (judge.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
+        if (detector.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
         {
-            _requests.Reads.Expire(_now + judge.PatienceTicks, new NodeImpairedException(judge.Impairment));
-            if (judge.Impairment is not Impairment.ApplyStalled)
+            _requests.Reads.Expire(_now + detector.PatienceTicks, new NodeImpairedException(detector.Impairment));
+            if (detector.Impairment is not Impairment.ApplyStalled)
             {
-                _requests.Proposals.Refuse(_now + judge.PatienceTicks, judge.Impairment);
+                _requests.Proposals.Refuse(_now + detector.PatienceTicks, detector.Impairment);
             }
         }
     }
@@ -358,13 +358,13 @@ internal sealed class Replica
     /// </summary>
     private bool CanReachLeader() => _raft.Leader is { } leader
         && (leader == _raft.Node || !_peers.Transport.ReportsConnections
-            || _diagnostics.Board.IsConnected(leader.Value));
+            || _diagnostics.Status.IsConnected(leader.Value));
 
     private void SubmitProposals()
     {
         while (_requests.Proposals.Next(CanReachLeader()) is { } propose)
         {
-            if (_raft.Role is Role.Leader && !_log.Room.Admits(_requests.Proposals.NextBytes))
+            if (_raft.Role is Role.Leader && !_log.Space.Admits(_requests.Proposals.NextBytes))
             {
                 _requests.Proposals.RefuseNext(new DiskFullException());
                 continue;
@@ -382,9 +382,9 @@ internal sealed class Replica
     /// Whether to drop an append because the log has no space for it. The leader treats that as message loss and
     /// retransmits.
     /// </summary>
-    private bool IsLost(Input input) =>
+    private bool MustDrop(Input input) =>
         input is Receive { Message: AppendEntries { Entries.IsEmpty: false } append }
-        && !_log.Room.Admits(BytesOf(append.Entries.Span));
+        && !_log.Space.Admits(BytesOf(append.Entries.Span));
 
     private static long BytesOf(ReadOnlySpan<LogEntry> entries)
     {
@@ -410,9 +410,9 @@ internal sealed class Replica
     /// </summary>
     private ProposeOutcome? Step(Input input)
     {
-        _hasNews |= input is not Tick;
+        _hasActivity |= input is not Tick;
         _diagnostics.Recorder.Record(_now, input);
-        FollowDirectories(input);
+        TrackPeers(input);
         var effects = StepCore(input);
         _options.Observer?.Stepped(_raft, input, effects);
         _diagnostics.Events?.Stepped(_raft, input, effects);
@@ -530,7 +530,7 @@ internal sealed class Replica
         {
             case SnapshotTaken or SnapshotInstalled:
                 // Truncate the files to the log start that Raft has chosen.
-                _log.Cut(_raft.LogStart, isUrgent: input is SnapshotInstalled);
+                _log.Truncate(_raft.LogStart, isUrgent: input is SnapshotInstalled);
                 if (input is SnapshotInstalled installed && _log.Snapshots.NeedsSuccessor(installed.Snapshot))
                 {
                     RequestSnapshot();
@@ -555,7 +555,7 @@ internal sealed class Replica
         _state.Worker.Wake();
     }
 
-    private void FollowLeader(LeaderChanged changed, Input input)
+    private void OnLeaderChanged(LeaderChanged changed, Input input)
     {
         // The leader timed out. Reset its connection to discard forwarded requests that may still be in flight.
         if (input is Tick && _leader is { } silent && silent != _raft.Node
@@ -567,7 +567,7 @@ internal sealed class Replica
         _leader = changed.Leader;
         if (input is Receive { Message: TimeoutNow or RequestVote { IsTransfer: true } or ForwardReply })
         {
-            _requests.Proposals.OnHandOver(_now + _options.ElectionTicks);
+            _requests.Proposals.OnTransfer(_now + _options.ElectionTicks);
         }
 
         _requests.Proposals.OnLeaderChanged();
@@ -582,13 +582,13 @@ internal sealed class Replica
         {
             case LeaderChanged changed:
                 _diagnostics.Metrics.LeaderChanges++;
-                FollowLeader(changed, input);
+                OnLeaderChanged(changed, input);
                 var leader = changed.Leader is { } id ? names.NameOrId(id.Value) : "none";
                 Log.LeaderChanged(logger, leader, changed.Term.Value);
                 break;
             case RoleChanged changed: Log.RoleChanged(logger, changed.Role, changed.Term.Value); break;
             case CampaignStarted campaign:
-                _placement.OnCampaign(campaign);
+                _balancer.OnCampaign(campaign);
                 Log.CampaignStarted(
                     logger, campaign.IsPreVote ? "pre-vote" : "vote", campaign.Term.Value, campaign.Reason);
                 break;

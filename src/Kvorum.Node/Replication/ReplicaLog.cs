@@ -5,7 +5,7 @@ namespace Kvorum.Node;
 /// <summary>A replica's log and snapshot files, and the workers that write them.</summary>
 internal sealed record ReplicaLog(
     LogWriter Writer, IWorker WriterWorker, SnapshotWorker Snapshots, IWorker SnapshotsWorker, LogCompactor Compactor,
-    LogRoom Room, SyncClock Syncs, DelayedCuts Cuts)
+    LogSpace Space, SyncLatencyTracker Syncs, DelayedTruncations Truncations)
 {
     /// <summary>The longest a sync may take on a leader: never less than half an election timeout.</summary>
     public static TimeSpan SlowLimitOf(NodeOptions options)
@@ -17,9 +17,9 @@ internal sealed record ReplicaLog(
     /// <summary>Resumes deferred file work, and the work that waits for disk space.</summary>
     public void OnTick()
     {
-        if (Cuts.Tick(isUrgent: Room.IsFull || Room.IsBlocked) is { } kept)
+        if (Truncations.Tick(isUrgent: Space.IsFull || Space.IsBlocked) is { } kept)
         {
-            Writer.Cut(kept);
+            Writer.Truncate(kept);
             WriterWorker.Wake();
         }
 
@@ -28,24 +28,24 @@ internal sealed record ReplicaLog(
             SnapshotsWorker.Wake();
         }
 
-        if (Room.IsFull)
+        if (Space.IsFull)
         {
             Snapshots.PrepareSegment();
             SnapshotsWorker.Wake();
         }
 
-        if (Room.IsBlocked)
+        if (Space.IsBlocked)
         {
             WriterWorker.Wake();
         }
     }
 
     /// <summary>Deletes the log up to an entry that a durable snapshot covers, now or after the delay.</summary>
-    public void Cut(EntryId kept, bool isUrgent)
+    public void Truncate(EntryId kept, bool isUrgent)
     {
-        if (!Cuts.TryDelay(kept, isUrgent))
+        if (!Truncations.TryDelay(kept, isUrgent))
         {
-            Writer.Cut(kept);
+            Writer.Truncate(kept);
             WriterWorker.Wake();
         }
     }
@@ -58,7 +58,7 @@ internal sealed record ReplicaLog(
     {
         if (effects.LogStart is not null)
         {
-            Cuts.Clear(); // The pending truncations refer to the log that is being replaced.
+            Truncations.Clear(); // The pending truncations refer to the log that is being replaced.
         }
 
         Writer.Add(effects);

@@ -8,17 +8,19 @@ namespace Kvorum.Node;
 /// The state machine. Use only its thread-safe properties, such as revisions, size and alarms.
 /// </param>
 internal sealed record ReplicaState(
-    KvMachine Machine, Applier Applier, IWorker Worker, LeaseClock Leases, LeaseCheckpoints Checkpoints,
-    SharedMemory Memory);
+    KvMachine Machine, Applier Applier, IWorker Worker, LeaseExpiryTracker Leases, LeaseCheckpoints Checkpoints,
+    MemoryArbiter Memory);
 
 /// <summary>The queues of inputs and of requests that await a result.</summary>
 internal sealed record ReplicaRequests(
-    ReplicaInbox Inbox, Proposals Proposals, ProposalGate Gate, ReadDesk Reads, AdminDesk Admin, RenewalRelay Relay);
+    ReplicaInbox Inbox, Proposals Proposals, ProposalGate Gate, ReadCoordinator Reads, AdminCoordinator Admin,
+    RenewalRelay Relay);
 
 /// <summary>The connections to the peers, and what is known about each peer.</summary>
-internal sealed record ReplicaPeers(ITransport Transport, PeerLedger Ledger, FitnessBook Fitness, VersionFence Fence);
+internal sealed record ReplicaPeers(
+    ITransport Transport, PeerIncarnationStore Ledger, PeerFitnessTable Fitness, VersionFence Fence);
 
 /// <summary>Logging, metrics, status, health and recording.</summary>
 internal sealed record ReplicaDiagnostics(
-    ILogger Logger, NodeMetrics Metrics, StatusBoard Board, ImpairmentJudge Judge, FlightRecorder Recorder,
+    ILogger Logger, NodeMetrics Metrics, StatusPublisher Status, ImpairmentDetector Detector, FlightRecorder Recorder,
     ReplicaRecorder? Events);

@@ -49,20 +49,20 @@ internal sealed class ReplicaRecorder
     private EntryTimer? _timer;
     private long _readAt;
 
-    /// <param name="tellsAllMessages">Whether to record every message instead of a sample, for the simulator.</param>
-    public ReplicaRecorder(NodeOptions options, Recording recording, bool tellsAllMessages = false)
+    /// <param name="recordsAllMessages">Whether to record every message instead of a sample, for the simulator.</param>
+    public ReplicaRecorder(NodeOptions options, Recording recording, bool recordsAllMessages = false)
     {
         _recording = recording;
         _names = new NodeNames(options.Node, options.Name, options.Initial);
         _tickMicros = (long)options.TickInterval.TotalMicroseconds;
         _stateTicks = Math.Max(1, StateInterval.Ticks / options.TickInterval.Ticks);
-        _messageMicros = tellsAllMessages ? 0 : (long)MessageInterval.TotalMicroseconds;
+        _messageMicros = recordsAllMessages ? 0 : (long)MessageInterval.TotalMicroseconds;
         _credit = MessagesAtOnceMax * _messageMicros;
         _state = new StateFields(_names, options.TickInterval);
 
         // The simulator records its faults itself.
-        _contacts = tellsAllMessages ? null : new PeerContacts(
-            new NodeId(options.Node), options.ElectionTicks, options.TickInterval, _names, note => Tell(note));
+        _contacts = recordsAllMessages ? null : new PeerContacts(
+            new NodeId(options.Node), options.ElectionTicks, options.TickInterval, _names, note => Record(note));
     }
 
     /// <summary>Records the replica's start and its initial state, before its first input.</summary>
@@ -71,9 +71,9 @@ internal sealed class ReplicaRecorder
         lock (_lock)
         {
             _names.Membership = raft.Membership;
-            Tell(NoteWords.Started(raft));
+            Record(EventDescriptions.Started(raft));
             _state.Update(raft, _ticks);
-            TellWhole();
+            RecordFull();
         }
     }
 
@@ -82,9 +82,9 @@ internal sealed class ReplicaRecorder
     {
         lock (_lock)
         {
-            Tell(new Note("mending", reason, IsWarning: true));
+            Record(new RecordedMessage("mending", reason, IsWarning: true));
             _state.BeginMending(found.Term, found.LastIndex);
-            TellWhole();
+            RecordFull();
         }
     }
 
@@ -101,9 +101,9 @@ internal sealed class ReplicaRecorder
             }
 
             var text = reason is null ? "stops on request" : $"fails: {reason}";
-            Tell(new Note("stopped", text, IsWarning: reason is not null));
+            Record(new RecordedMessage("stopped", text, IsWarning: reason is not null));
             _state.End();
-            TellWhole();
+            RecordFull();
             _isStopped = true;
         }
     }
@@ -121,23 +121,23 @@ internal sealed class ReplicaRecorder
         else if (input is ConnectionMade made)
         {
             _state.OnConnection(made.Peer, isUp: true);
-            _contacts?.OnHeard(raft, made.Peer, _ticks, isHandshake: true);
+            _contacts?.OnContact(raft, made.Peer, _ticks, isHandshake: true);
         }
         else if (input is ReceiveProgress progress)
         {
-            _contacts?.OnHeard(raft, progress.Peer, _ticks);
+            _contacts?.OnContact(raft, progress.Peer, _ticks);
         }
 
         if (input is Receive received)
         {
-            _contacts?.OnHeard(raft, received.Message.From, _ticks);
+            _contacts?.OnContact(raft, received.Message.From, _ticks);
             if (_credit < _messageMicros && MessageFields.IsFrequent(received.Message))
             {
                 _skipped++;
             }
             else
             {
-                Tell(received.Message);
+                Record(received.Message);
             }
         }
         else if (input is Tick)
@@ -147,20 +147,21 @@ internal sealed class ReplicaRecorder
             isStateDue = _ticks - _stateAt >= _stateTicks;
             FollowReaders();
         }
-        else if (input is ConnectionLost or ConnectionMade or SnapshotTaken && NoteWords.Of(input, _names) is { } note)
+        else if (input is ConnectionLost or ConnectionMade or SnapshotTaken
+            && EventDescriptions.Of(input, _names) is { } note)
         {
-            Tell(note, isHistory: false);
+            Record(note, isHistory: false);
         }
 
         if (effects.Events.Count > 0)
         {
-            Tell(effects.Events);
+            Record(effects.Events);
         }
 
         if (isStateDue || _state.IsUrgent(raft))
         {
             _contacts?.Check(raft, _ticks);
-            TellState(raft);
+            RecordState(raft);
         }
 
         _silentTicks = raft.ElectionElapsedTicks;
@@ -182,7 +183,7 @@ internal sealed class ReplicaRecorder
         _recording.TimingStride = _timer?.Stride ?? 0;
     }
 
-    private void Tell(IReadOnlyList<RaftEvent> events)
+    private void Record(IReadOnlyList<RaftEvent> events)
     {
         var silence = TimeSpan.FromMicroseconds((_silentTicks + 1) * _tickMicros);
         for (var i = 0; i < events.Count; i++)
@@ -192,19 +193,19 @@ internal sealed class ReplicaRecorder
                 _names.Membership = changed.Membership;
             }
 
-            if (NoteWords.Of(events[i], _names, silence, _state.IsLeading) is { } note)
+            if (EventDescriptions.Of(events[i], _names, silence, _state.IsLeading) is { } note)
             {
                 // Keep repeats out of the history: a node without a majority starts and abandons pre-votes
                 // continuously.
                 var isPreVote = events[i] is CampaignStarted { IsPreVote: true };
                 var isRepeat = _hasPreVoted && (isPreVote || events[i] is RoleChanged { Role: Role.Follower });
                 _hasPreVoted = isPreVote || isRepeat;
-                Tell(note, isHistory: !isRepeat);
+                Record(note, isHistory: !isRepeat);
             }
         }
     }
 
-    private void Tell(Message message)
+    private void Record(Message message)
     {
         lock (_lock)
         {
@@ -227,7 +228,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    private void Tell(Note note, bool isHistory = true)
+    private void Record(RecordedMessage note, bool isHistory = true)
     {
         lock (_lock)
         {
@@ -241,7 +242,7 @@ internal sealed class ReplicaRecorder
     }
 
     /// <summary>Records the changes to the replica's state, or the full state if that is due.</summary>
-    public void TellState(RaftNode raft)
+    public void RecordState(RaftNode raft)
     {
         lock (_lock)
         {
@@ -253,19 +254,19 @@ internal sealed class ReplicaRecorder
             _stateAt = _ticks;
             _names.Membership = raft.Membership;
             var isNews = _state.Update(raft, _ticks);
-            if (_recording.IsWholeStateDue)
+            if (_recording.IsFullStateDue)
             {
-                TellWhole();
+                RecordFull();
             }
             else if (isNews)
             {
-                _recording.AddState(Compose(json => _state.Write(json, isWhole: false)), isWhole: false);
+                _recording.AddState(Compose(json => _state.Write(json, isFull: false)), isFull: false);
             }
         }
     }
 
-    private void TellWhole() =>
-        _recording.AddState(Compose(json => _state.Write(json, isWhole: true)), isWhole: true);
+    private void RecordFull() =>
+        _recording.AddState(Compose(json => _state.Write(json, isFull: true)), isFull: true);
 
     private ReadOnlySpan<byte> Compose(Action<Utf8JsonWriter> write)
     {

@@ -18,7 +18,7 @@ internal sealed class SpaceAlarm(
     /// </summary>
     private const int FreeDivisor = 32;
 
-    private static readonly TimeSpan RoomMin = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan ClearDelay = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AbsenceMin = TimeSpan.FromSeconds(5);
 
     private readonly IEngine _engine = state.Machine.Engine;
@@ -38,7 +38,7 @@ internal sealed class SpaceAlarm(
     /// </summary>
     private (long Bytes, long Revision) _least;
 
-    private bool MayGiveBack => state.Applier.HasMaintenance || log.Snapshots.HoldsState;
+    private bool MayReclaim => state.Applier.HasMaintenance || log.Snapshots.HoldsState;
 
     public void OnTick(long now, RaftNode raft)
     {
@@ -46,7 +46,7 @@ internal sealed class SpaceAlarm(
         var bytes = state.Machine.BytesUsed - (options.TrimsHistory(state.Machine) ? _engine.HistoryBytes : 0);
         var wanted = raft.Leader is null ? null
             : bytes > quota && !state.Machine.Alarms.Contains(_own) ? new SetAlarm(_own, IsRaised: true)
-            : Obsolete(raft, hasRoom: bytes <= quota - (quota / FreeDivisor));
+            : Obsolete(raft, hasSpace: bytes <= quota - (quota / FreeDivisor));
         if (wanted != _wanted)
         {
             _wanted = wanted;
@@ -65,14 +65,14 @@ internal sealed class SpaceAlarm(
             ConfirmFirst(now);
             _least = (bytes, _engine.Revision);
         }
-        else if (wanted.IsRaised && (bytes < _least.Bytes || (MayGiveBack && _engine.Revision == _least.Revision)))
+        else if (wanted.IsRaised && (bytes < _least.Bytes || (MayReclaim && _engine.Revision == _least.Revision)))
         {
             // The engine is still reclaiming memory, so restart the wait.
             _since = now;
             _least = (bytes, _engine.Revision);
         }
         else if (now - _since >= (wanted.IsRaised ? options.ElectionTicks
-            : options.TicksOf(IsAway(wanted.Alarm.Node) ? AbsenceMin : RoomMin)))
+            : options.TicksOf(IsOffline(wanted.Alarm.Node) ? AbsenceMin : ClearDelay)))
         {
             _since = null; // Start over, in case the proposal is lost.
             Propose(wanted, bytes);
@@ -84,7 +84,7 @@ internal sealed class SpaceAlarm(
     /// leader also clears that of a removed member and, if the leader has space, that of a disconnected member, which
     /// can raise it again. An alarm without a node id is an operator's, and is never cleared here.
     /// </summary>
-    private SetAlarm? Obsolete(RaftNode raft, bool hasRoom)
+    private SetAlarm? Obsolete(RaftNode raft, bool hasSpace)
     {
         if (state.Machine is { Alarms.Count: 0 } or { ClusterVersion: < ClusterVersion.Unattended }
             || options.KeepsSpaceAlarm)
@@ -94,16 +94,16 @@ internal sealed class SpaceAlarm(
 
         return state.Machine.Alarms
             .Where(alarm => alarm == _own
-                ? hasRoom
+                ? hasSpace
                 : alarm is { Kind: AlarmKind.SpaceExceeded, Node: not 0 } && raft.Role is Role.Leader
                     && (raft.Membership.Members.All(member => member.Node.Value != alarm.Node)
-                        || (hasRoom && IsAway(alarm.Node))))
+                        || (hasSpace && IsOffline(alarm.Node))))
             .Select(alarm => new SetAlarm(alarm, IsRaised: false))
             .FirstOrDefault();
     }
 
-    private bool IsAway(ulong node) =>
-        diagnostics.Board.Current.Members.Any(member => member.Node == node && !member.IsConnected);
+    private bool IsOffline(ulong node) =>
+        diagnostics.Status.Current.Members.Any(member => member.Node == node && !member.IsConnected);
 
     private void Propose(SetAlarm change, long bytes)
     {
@@ -117,7 +117,7 @@ internal sealed class SpaceAlarm(
                 diagnostics.Logger, change.Alarm == _own ? "this node has room again" : "its member is gone");
         }
 
-        requests.Proposals.Add(change with { Identity = StateUpkeep.SenderOf(state.Machine) });
+        requests.Proposals.Add(change with { Identity = StateMaintenance.SenderOf(state.Machine) });
     }
 
     private void ConfirmFirst(long now)

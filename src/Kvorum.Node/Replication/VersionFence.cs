@@ -93,7 +93,7 @@ internal sealed class VersionFence
     {
         lock (_lock)
         {
-            if (_peers.Count >= PeerLedger.PresentMax)
+            if (_peers.Count >= PeerIncarnationStore.PresentMax)
             {
                 var members = _directory.Identity.Peers.Select(peer => peer.Node.Value).ToArray();
                 Array.ForEach([.. _peers.Keys.Where(node => !members.Contains(node))], node => _peers.Remove(node));

@@ -5,8 +5,8 @@ namespace Kvorum.Node;
 
 /// <summary>A proposal's completion source and deadline.</summary>
 /// <remarks>
-/// Completed only through <see cref="Completions"/>, which runs continuations off the replica's threads, many per work
-/// item.
+/// Completed only through <see cref="CompletionBatcher"/>, which runs continuations off the replica's threads, many per
+/// work item.
 /// </remarks>
 /// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
 internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : TaskCompletionSource<CommandResult>
@@ -69,13 +69,13 @@ internal sealed class PendingAdmin(MembershipChange? change, bool isDryRun, Node
     public ulong RequestId { get; set; }
 
     /// <summary>The leader that was asked last.</summary>
-    public NodeId? AskedOf { get; set; }
+    public NodeId? SentTo { get; set; }
 
     /// <summary>The first entry of the change, once it is appended.</summary>
     public EntryId? Entry { get; set; }
 
     /// <summary>The leader that accepted the transfer.</summary>
-    public NodeId? HandedOverBy { get; set; }
+    public NodeId? AcceptedBy { get; set; }
 
     /// <summary>The earliest tick for a retry.</summary>
     public long NotBefore { get; set; }

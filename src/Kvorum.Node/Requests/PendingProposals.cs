@@ -42,7 +42,8 @@ internal sealed class PendingProposals
     /// Completes the callers of applied entries. <paramref name="results"/> has one item for each of
     /// <paramref name="entries"/>.
     /// </summary>
-    public void Settle(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, Completions completions)
+    public void Settle(
+        ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, CompletionBatcher completions)
     {
         var first = entries[0].Index;
         var last = entries[^1].Index;
@@ -62,7 +63,7 @@ internal sealed class PendingProposals
     /// Fails the callers up to <paramref name="index"/> with an unknown outcome, because a snapshot skipped their
     /// entries.
     /// </summary>
-    public void SettleUnknown(LogIndex index, Completions completions)
+    public void SettleUnknown(LogIndex index, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -88,7 +89,7 @@ internal sealed class PendingProposals
     }
 
     /// <summary>Fails the waiters whose deadline has passed with an unknown outcome.</summary>
-    public void Expire(long tick, Completions completions)
+    public void Expire(long tick, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -108,7 +109,7 @@ internal sealed class PendingProposals
     }
 
     /// <summary>Fails all waiters with an unknown outcome, because the replica is stopping.</summary>
-    public void FailAll(string why, Completions completions)
+    public void FailAll(string why, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -162,7 +163,7 @@ internal sealed class PendingProposals
         }
 
         public void Settle(
-            LogIndex from, LogIndex to, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, Completions completions)
+            LogIndex from, LogIndex to, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, CompletionBatcher completions)
         {
             while (_settled < waiters.Length)
             {
@@ -187,7 +188,7 @@ internal sealed class PendingProposals
             }
         }
 
-        public void SettleUnknown(LogIndex upTo, string why, Completions completions)
+        public void SettleUnknown(LogIndex upTo, string why, CompletionBatcher completions)
         {
             while (_settled < waiters.Length && first.Index.Plus((ulong)_settled) <= upTo)
             {
@@ -195,7 +196,7 @@ internal sealed class PendingProposals
             }
         }
 
-        public void Expire(long tick, Completions completions)
+        public void Expire(long tick, CompletionBatcher completions)
         {
             if (tick < _earliestDeadline)
             {

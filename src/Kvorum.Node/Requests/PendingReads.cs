@@ -46,7 +46,7 @@ internal sealed class PendingReads
     /// <summary>
     /// The reads of a request may run once <paramref name="index"/> is applied: now, or later by <see cref="Applied"/>.
     /// </summary>
-    public int Confirm(ulong requestId, LogIndex index, Completions completions)
+    public int Confirm(ulong requestId, LogIndex index, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -68,7 +68,7 @@ internal sealed class PendingReads
     /// <summary>
     /// Runs the reads whose index is at most <paramref name="applied"/>, which must be visible to new engine views.
     /// </summary>
-    public void Applied(LogIndex applied, Completions completions)
+    public void Applied(LogIndex applied, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -91,7 +91,7 @@ internal sealed class PendingReads
         }
     }
 
-    public void Expire(long tick, Completions completions, KvorumException? reason = null)
+    public void Expire(long tick, CompletionBatcher completions, KvorumException? reason = null)
     {
         lock (_lock)
         {
@@ -115,7 +115,7 @@ internal sealed class PendingReads
         }
     }
 
-    public void FailAll(Exception error, Completions completions)
+    public void FailAll(Exception error, CompletionBatcher completions)
     {
         lock (_lock)
         {
@@ -135,7 +135,7 @@ internal sealed class PendingReads
         }
     }
 
-    private static void Run(PendingRead[] reads, Completions completions)
+    private static void Run(PendingRead[] reads, CompletionBatcher completions)
     {
         foreach (var read in reads)
         {
@@ -143,7 +143,7 @@ internal sealed class PendingReads
         }
     }
 
-    private static void FailAll(PendingRead[] reads, Exception error, Completions completions)
+    private static void FailAll(PendingRead[] reads, Exception error, CompletionBatcher completions)
     {
         foreach (var read in reads)
         {
@@ -152,7 +152,8 @@ internal sealed class PendingReads
     }
 
     /// <returns>Whether all of these reads have completed or expired.</returns>
-    private static bool ExpireAll(PendingRead[] reads, long tick, Completions completions, KvorumException? reason)
+    private static bool ExpireAll(
+        PendingRead[] reads, long tick, CompletionBatcher completions, KvorumException? reason)
     {
         var waiting = 0;
         foreach (var read in reads)

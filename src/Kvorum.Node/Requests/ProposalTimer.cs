@@ -58,7 +58,7 @@ internal sealed class ProposalTimer
             timeline.ForwardedTo = outcome.Result is ProposeResult.Forwarded ? outcome.Leader?.Value : null;
             if (outcome.Result is ProposeResult.Appended)
             {
-                Place(outcome.First, offset);
+                SetEntry(outcome.First, offset);
             }
         }
 
@@ -113,7 +113,7 @@ internal sealed class ProposalTimer
                 {
                     if (response.Accepted)
                     {
-                        Place(response.First, offset);
+                        SetEntry(response.First, offset);
                     }
 
                     return !response.Accepted;
@@ -123,7 +123,7 @@ internal sealed class ProposalTimer
             return false;
         }
 
-        private void Place(EntryId first, int offset)
+        private void SetEntry(EntryId first, int offset)
         {
             var index = first.Index.Plus((ulong)offset);
             _entry = new EntryId(first.Term, index);

@@ -12,7 +12,7 @@ namespace Kvorum.Node;
 /// matches no request.
 /// </param>
 internal sealed class Proposals(
-    ReplicaInbox inbox, Func<Completions> newCompletions, NodeMetrics metrics, int callersMax, long bytesMax,
+    ReplicaInbox inbox, Func<CompletionBatcher> newCompletions, NodeMetrics metrics, int callersMax, long bytesMax,
     int proposalsMax, long batchBytesMax, ulong lastRequestId, int heartbeatTicks = 10)
 {
     /// <summary>How long large batches wait after the leader refused one.</summary>
@@ -20,11 +20,11 @@ internal sealed class Proposals(
 
     private readonly ProposalQueue _queue = new(inbox, callersMax, bytesMax);
     private readonly PendingProposals _pending = new();
-    private readonly Completions _completions = newCompletions();
-    private readonly Completions _applierCompletions = newCompletions();
+    private readonly CompletionBatcher _completions = newCompletions();
+    private readonly CompletionBatcher _applierCompletions = newCompletions();
     private readonly LinkedList<ProposalBatch> _held = new();
     private readonly List<ForwardedBatch> _forwarded = [];
-    private readonly ProposalPace _pace = new(batchBytesMax, heartbeatTicks);
+    private readonly ProposalThrottle _throttle = new(batchBytesMax, heartbeatTicks);
     private readonly ProposalTimer _timer = new();
     private ulong _lastRequestId = lastRequestId;
     private ProposalBatch? _current;
@@ -87,7 +87,7 @@ internal sealed class Proposals(
     }
 
     /// <summary>Gives the caller of a committed entry its result before the entry is applied.</summary>
-    public void Answer(EntryId entry, in CommandResult result)
+    public void CompleteEarly(EntryId entry, in CommandResult result)
     {
         if (_pending.Take(entry) is { } waiter)
         {
@@ -116,7 +116,7 @@ internal sealed class Proposals(
 
         var first = 0;
         var bytes = 0L;
-        var isWaiting = _held.Count > 0 || _pace.IsFull(LargeForwardedBytes);
+        var isWaiting = _held.Count > 0 || _throttle.IsFull(LargeForwardedBytes);
         for (var i = 0; i < batch.Count; i++)
         {
             var size = batch.Commands[i].Length;
@@ -154,7 +154,7 @@ internal sealed class Proposals(
             return null;
         }
 
-        _isPaced = _pace.IsFull(LargeForwardedBytes);
+        _isPaced = _throttle.IsFull(LargeForwardedBytes);
         _current = _isLargeRefused || _isPaced
             ? _held.FirstOrDefault(static batch => IsSmall(batch.Bytes, batch.Count))
             : head.Value;
@@ -171,9 +171,9 @@ internal sealed class Proposals(
     /// <summary>Updates throttling and timelines after a Raft step, before its effects are carried out.</summary>
     public void Stepped(RaftNode raft, Input input, Effects effects)
     {
-        if (_pace.AppendedBytes > 0 || input is Propose)
+        if (_throttle.AppendedBytes > 0 || input is Propose)
         {
-            _pace.OnSent(raft.SentIndex);
+            _throttle.OnSent(raft.SentIndex);
         }
 
         if (_isTimed)
@@ -234,8 +234,8 @@ internal sealed class Proposals(
                 // leader.
                 _forwarded.Add(new ForwardedBatch(propose.RequestId, _current)
                 {
-                    SentAt = _pace.Now,
-                    BytesAhead = _pace.AppendedBytes + ForwardedBytes + _current.Bytes,
+                    SentAt = _throttle.Now,
+                    BytesAhead = _throttle.AppendedBytes + ForwardedBytes + _current.Bytes,
                 });
                 break;
             case ProposeResult.Refused when !IsSmall(_current.Bytes, _current.Count):
@@ -266,7 +266,7 @@ internal sealed class Proposals(
         }
 
         var part = batch.Waiters.AsSpan(outcome.Offset, outcome.Count);
-        _pace.OnAnswered(batch.SentAt, batch.BytesAhead);
+        _throttle.OnResponse(batch.SentAt, batch.BytesAhead);
         if (outcome.Accepted)
         {
             Register(outcome.First, part);
@@ -300,7 +300,7 @@ internal sealed class Proposals(
     /// Keeps waiting for the batches in flight during a leadership transfer, because the old leader will still respond
     /// to them.
     /// </summary>
-    public void OnHandOver(long untilTick) => _forwarded.ForEach(batch => batch.AwaitedUntil ??= untilTick);
+    public void OnTransfer(long untilTick) => _forwarded.ForEach(batch => batch.AwaitedUntil ??= untilTick);
 
     /// <summary>
     /// Fails the batches in flight to the old leader with an unknown outcome, unless it is transferring leadership.
@@ -311,7 +311,7 @@ internal sealed class Proposals(
         _deferred = 0;
         _hasGivenUp = false;
         _isPaced = false;
-        _pace.Clear();
+        _throttle.Clear();
     }
 
     /// <summary>Fails the proposals that would time out before this impaired node recovers.</summary>
@@ -339,7 +339,7 @@ internal sealed class Proposals(
         _pauseTicks = Math.Max(0, _pauseTicks - 1);
         _deferred = 0;
         GiveUp(tick, isLeaderGone: false);
-        _pace.OnTick(tick);
+        _throttle.OnTick(tick);
         ExpireHeld(tick);
         for (var i = _forwarded.Count - 1; i >= 0; i--)
         {
@@ -456,7 +456,7 @@ internal sealed class Proposals(
     {
         if (!IsSmall(bytes, count))
         {
-            _pace.OnAppended(first.Index.Plus((ulong)count - 1), bytes);
+            _throttle.OnAppended(first.Index.Plus((ulong)count - 1), bytes);
         }
     }
 

@@ -11,7 +11,7 @@ namespace Kvorum.Node;
 /// The id after which request ids start. It differs between restarts, so that a late response matches no request.
 /// </param>
 internal sealed class RenewalRelay(
-    ITransport transport, Completions completions, NodeOptions options, ulong lastRequestId)
+    ITransport transport, CompletionBatcher completions, NodeOptions options, ulong lastRequestId)
 {
     /// <summary>
     /// The size limit of all pending renewals, including <see cref="RenewalOverheadBytes"/> for each.

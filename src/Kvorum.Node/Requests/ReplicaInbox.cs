@@ -43,17 +43,17 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
     }
 
     /// <summary>Queues a membership change or leadership transfer.</summary>
-    public void Add(PendingAdmin wish)
+    public void Add(PendingAdmin request)
     {
         lock (_lock)
         {
             ThrowIfClosed();
-            if (_admins.Count >= AdminDesk.WishesMax)
+            if (_admins.Count >= AdminCoordinator.RequestsMax)
             {
                 throw new OverloadedException("the membership change queue");
             }
 
-            _admins.Add(wish);
+            _admins.Add(request);
         }
     }
 

@@ -82,10 +82,10 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
         return null;
     }
 
-    public void Add(KeyEvent happened)
+    public void Add(KeyEvent change)
     {
-        _events.Add(happened);
-        _bytes += happened.Bytes;
+        _events.Add(change);
+        _bytes += change.Bytes;
         if (_events.Count % _blockEvents == 0)
         {
             _keyOrders.Add(null);

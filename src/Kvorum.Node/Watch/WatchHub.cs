@@ -57,7 +57,7 @@ internal sealed class WatchHub
     private long _publishedBytes;
     private long _queueSlots;
     private int _watchers;
-    private bool _isKeeping;
+    private bool _isBuffering;
 
     public WatchHub(
         IEngine engine, ReadableEngine readable, int recentEventsMax = WatchLimits.RecentEventsMax,
@@ -91,34 +91,34 @@ internal sealed class WatchHub
     /// </summary>
     public bool BeginBatch(long revision)
     {
-        if (_isKeeping == (Volatile.Read(ref _watchers) > 0))
+        if (_isBuffering == (Volatile.Read(ref _watchers) > 0))
         {
-            return _isKeeping;
+            return _isBuffering;
         }
 
         lock (_lock)
         {
-            if (_watchers > 0 && !_isKeeping)
+            if (_watchers > 0 && !_isBuffering)
             {
-                _isKeeping = true;
+                _isBuffering = true;
                 _publishedRevision = revision;
                 _matchedRevision = revision;
                 _recent.Reset(revision + 1);
                 foreach (var watcher in _waiting)
                 {
-                    watcher.Tell();
+                    watcher.Notify();
                 }
 
                 _waiting.Clear();
             }
-            else if (_watchers == 0 && _isKeeping)
+            else if (_watchers == 0 && _isBuffering)
             {
-                _isKeeping = false;
+                _isBuffering = false;
                 _published.Clear();
                 _recent.Reset(revision + 1);
             }
 
-            return _isKeeping;
+            return _isBuffering;
         }
     }
 
@@ -214,7 +214,7 @@ internal sealed class WatchHub
             _matching.Clear();
             _matchedRevision = revision;
             SweepQueues();
-            _woken.ForEach(static watcher => watcher.Tell()); // Notify last, because the owners need this lock.
+            _woken.ForEach(static watcher => watcher.Notify()); // Notify last, because the owners need this lock.
             _woken.Clear();
         }
     }
@@ -234,8 +234,8 @@ internal sealed class WatchHub
         {
             _watchers++;
             Volatile.Write(ref Metrics.Watchers, _watchers);
-            watcher.Tell();
-            if (_isKeeping)
+            watcher.Notify();
+            if (_isBuffering)
             {
                 return watcher;
             }
@@ -328,7 +328,7 @@ internal sealed class WatchHub
                 return TakeQueued(watcher, events);
             }
 
-            if (_isKeeping && watcher.Next >= _recent.FirstRevision)
+            if (_isBuffering && watcher.Next >= _recent.FirstRevision)
             {
                 return TakeRecent(watcher, events);
             }
@@ -354,7 +354,7 @@ internal sealed class WatchHub
             var size = DeferredEvent.LoadedBytes(next);
             if (bytes > 0 && bytes + size > WatchLimits.BatchBytesMax && next.Revision != events[^1].Revision)
             {
-                watcher.Tell();
+                watcher.Notify();
                 return new WatchProgress(next.Revision - 1, IsCurrent: false, 0);
             }
 
@@ -381,7 +381,7 @@ internal sealed class WatchHub
         {
             watcher.Next = next.Revision;
             watcher.Taken = next.Revision - 1;
-            watcher.Tell();
+            watcher.Notify();
             return new WatchProgress(watcher.Taken, IsCurrent: false, 0);
         }
 
@@ -427,9 +427,9 @@ internal sealed class WatchHub
         {
             watcher.Next = Math.Max(watcher.Next, found.CompleteTo + 1);
             watcher.Taken = found.CompleteTo;
-            if (_isKeeping || found.CompleteTo < view.Revision)
+            if (_isBuffering || found.CompleteTo < view.Revision)
             {
-                watcher.Tell(); // The next call reads more events or makes the watcher synced.
+                watcher.Notify(); // The next call reads more events or makes the watcher synced.
             }
             else if (!watcher.IsClosed)
             {
@@ -503,6 +503,6 @@ internal sealed class WatchHub
         DropQueue(watcher);
         watcher.IsSynced = false;
         _index.Remove(watcher);
-        watcher.Tell();
+        watcher.Notify();
     }
 }

@@ -76,7 +76,7 @@ public sealed class Watcher : IDisposable
     /// <summary>
     /// Notifies the owner, at most once until the next <see cref="Take"/>. Call it under the hub's lock.
     /// </summary>
-    internal void Tell()
+    internal void Notify()
     {
         if (!IsReady && !IsClosed)
         {

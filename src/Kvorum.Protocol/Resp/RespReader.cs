@@ -35,7 +35,7 @@ public sealed class RespReader
     {
         if (_buffer.Length - _end < received.Length)
         {
-            MakeRoom(received.Length);
+            EnsureCapacity(received.Length);
         }
 
         received.CopyTo(_buffer.AsSpan(_end));
@@ -249,7 +249,7 @@ public sealed class RespReader
     }
 
     /// <summary>Moves the unread bytes to the front, and grows the buffer if it would be more than half full.</summary>
-    private void MakeRoom(int bytes)
+    private void EnsureCapacity(int bytes)
     {
         var unread = _end - _start;
         var needed = checked(unread + bytes);

@@ -4,7 +4,7 @@ namespace Kvorum.Raft;
 internal sealed class LogSizes(long strideBytes)
 {
     /// <summary>Samples of the running total before an entry, one per stride.</summary>
-    private readonly List<(LogIndex Index, long Before)> _marks = [];
+    private readonly List<(LogIndex Index, long Before)> _samples = [];
 
     /// <summary>Encoded bytes of all entries added.</summary>
     public long Total { get; private set; }
@@ -12,29 +12,29 @@ internal sealed class LogSizes(long strideBytes)
     public void Add(in LogEntry entry)
     {
         // An entry at or below a sampled index replaces the log's tail, so drop the samples of that tail.
-        while (_marks.Count > 0 && _marks[^1].Index >= entry.Index)
+        while (_samples.Count > 0 && _samples[^1].Index >= entry.Index)
         {
-            Total = _marks[^1].Before;
-            _marks.RemoveAt(_marks.Count - 1);
+            Total = _samples[^1].Before;
+            _samples.RemoveAt(_samples.Count - 1);
         }
 
-        if (_marks.Count == 0 || Total - _marks[^1].Before >= strideBytes)
+        if (_samples.Count == 0 || Total - _samples[^1].Before >= strideBytes)
         {
-            _marks.Add((entry.Index, Total));
+            _samples.Add((entry.Index, Total));
         }
 
         Total += EntryCodec.Size(entry);
     }
 
-    public void Forget(LogIndex upTo) => _marks.RemoveAll(mark => mark.Index <= upTo);
+    public void Forget(LogIndex upTo) => _samples.RemoveAll(sample => sample.Index <= upTo);
 
     /// <summary>
     /// Returns the index up to which to truncate so that about <paramref name="bytes"/> remain before
     /// <paramref name="last"/>, or 0 if the log is smaller.
     /// </summary>
-    public LogIndex CutFor(LogIndex last, long bytes)
+    public LogIndex TruncationIndexFor(LogIndex last, long bytes)
     {
-        var end = _marks.FindLast(mark => mark.Index <= last).Before;
-        return _marks.FindLast(mark => end - mark.Before >= bytes && mark.Index <= last).Index;
+        var end = _samples.FindLast(sample => sample.Index <= last).Before;
+        return _samples.FindLast(sample => end - sample.Before >= bytes && sample.Index <= last).Index;
     }
 }

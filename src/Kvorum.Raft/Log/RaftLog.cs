@@ -61,7 +61,7 @@ internal sealed class RaftLog
     public ref readonly LogEntry At(LogIndex index)
     {
         Invariant.Holds(index >= MemoryFirst && index <= Last.Index, "An accessed entry must be in memory.");
-        return ref _blocks[BlockOf(index)][PlaceOf(index)];
+        return ref _blocks[BlockOf(index)][SlotOf(index)];
     }
 
     /// <summary>The term of the entry at <paramref name="index"/>, which must lie in [start, last].</summary>
@@ -123,7 +123,7 @@ internal sealed class RaftLog
             _blocks.Add(new LogEntry[BlockEntries]);
         }
 
-        _blocks[block][PlaceOf(entry.Index)] = entry;
+        _blocks[block][SlotOf(entry.Index)] = entry;
         MemoryBytes += BytesOf(entry);
         Sizes.Add(entry);
         Last = entry.Id;
@@ -138,7 +138,7 @@ internal sealed class RaftLog
     {
         for (var index = MemoryFirst; index <= Last.Index; index = index.Next)
         {
-            _blocks[BlockOf(index)][PlaceOf(index)] = entries[(int)index.CountSince(Start.Index) - 1];
+            _blocks[BlockOf(index)][SlotOf(index)] = entries[(int)index.CountSince(Start.Index) - 1];
         }
     }
 
@@ -159,7 +159,7 @@ internal sealed class RaftLog
 
             var block = BlockOf(from);
             _blocks.RemoveRange(block + 1, _blocks.Count - block - 1);
-            KeepOnly(block, ..PlaceOf(from));
+            KeepOnly(block, ..SlotOf(from));
         }
 
         Last = new EntryId(TermOf(from.Previous), from.Previous);
@@ -191,10 +191,10 @@ internal sealed class RaftLog
             bytes += size;
         }
 
-        var place = PlaceOf(from);
-        if (place + count <= BlockEntries)
+        var slot = SlotOf(from);
+        if (slot + count <= BlockEntries)
         {
-            return new ReadOnlyMemory<LogEntry>(_blocks[BlockOf(from)], place, count);
+            return new ReadOnlyMemory<LogEntry>(_blocks[BlockOf(from)], slot, count);
         }
 
         return CopyAcrossBlocks(from, count);
@@ -212,7 +212,7 @@ internal sealed class RaftLog
             MemoryBytes -= bytes;
             _staleBytes += bytes;
             MemoryFirst = MemoryFirst.Next;
-            if (PlaceOf(MemoryFirst) == 0)
+            if (SlotOf(MemoryFirst) == 0)
             {
                 _blocks.RemoveAt(0);
                 _firstBlock++;
@@ -222,7 +222,7 @@ internal sealed class RaftLog
 
         if (_staleBytes > StaleBytesMax)
         {
-            KeepOnly(0, PlaceOf(MemoryFirst)..);
+            KeepOnly(0, SlotOf(MemoryFirst)..);
             _staleBytes = 0;
         }
     }
@@ -254,7 +254,7 @@ internal sealed class RaftLog
 
     private static int BytesOf(in LogEntry entry) => EntryOverheadBytes + entry.Payload.Length;
 
-    private int PlaceOf(LogIndex index) => (int)(index.Value & ((1UL << _blockBits) - 1));
+    private int SlotOf(LogIndex index) => (int)(index.Value & ((1UL << _blockBits) - 1));
 
     private int BlockOf(LogIndex index) => (int)((index.Value >> _blockBits) - _firstBlock);
 
@@ -266,10 +266,10 @@ internal sealed class RaftLog
         _staleBytes = 0;
     }
 
-    private void KeepOnly(int block, Range places)
+    private void KeepOnly(int block, Range slots)
     {
         var replacement = new LogEntry[BlockEntries]; // The old block may still be read through a slice.
-        _blocks[block].AsSpan(places).CopyTo(replacement.AsSpan(places));
+        _blocks[block].AsSpan(slots).CopyTo(replacement.AsSpan(slots));
         _blocks[block] = replacement;
     }
 
@@ -279,8 +279,8 @@ internal sealed class RaftLog
         for (var done = 0; done < count;)
         {
             var index = from.Plus((ulong)done);
-            var run = Math.Min(count - done, BlockEntries - PlaceOf(index));
-            _blocks[BlockOf(index)].AsSpan(PlaceOf(index), run).CopyTo(copy.AsSpan(done));
+            var run = Math.Min(count - done, BlockEntries - SlotOf(index));
+            _blocks[BlockOf(index)].AsSpan(SlotOf(index), run).CopyTo(copy.AsSpan(done));
             done += run;
         }
 

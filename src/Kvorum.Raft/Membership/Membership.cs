@@ -129,12 +129,12 @@ public sealed partial class Membership : IEquatable<Membership>
     internal static string? ProblemOf(
         NodeId[] voters, NodeId[] outgoing, NodeId[] learners, NodeId[] learnersNext, NodeId[] removed)
     {
-        if (removed.Length > RemovedMax || !Rises(Sorted(removed)))
+        if (removed.Length > RemovedMax || !IsAscending(Sorted(removed)))
         {
             return "At most 256 removed ids are remembered, each once.";
         }
 
-        if (!Rises(voters) || !Rises(outgoing) || !Rises(learners) || !Rises(learnersNext))
+        if (!IsAscending(voters) || !IsAscending(outgoing) || !IsAscending(learners) || !IsAscending(learnersNext))
         {
             return "A voter or learner is listed once.";
         }
@@ -145,12 +145,12 @@ public sealed partial class Membership : IEquatable<Membership>
             return "A group has at most 16 nodes.";
         }
 
-        if (Meet(learners, voting))
+        if (Overlap(learners, voting))
         {
             return "A node cannot be both voter and learner.";
         }
 
-        if (!Array.TrueForAll(learnersNext, node => IsIn(outgoing, node)) || Meet(learnersNext, voters))
+        if (!Array.TrueForAll(learnersNext, node => IsIn(outgoing, node)) || Overlap(learnersNext, voters))
         {
             return "Only an outgoing voter can be demoted to learner.";
         }
@@ -160,7 +160,7 @@ public sealed partial class Membership : IEquatable<Membership>
             return "A group needs at least one voter.";
         }
 
-        return Meet(removed, voting) || Meet(removed, learners) ? "A node id cannot be reused." : null;
+        return Overlap(removed, voting) || Overlap(removed, learners) ? "A node id cannot be reused." : null;
     }
 
     private string? Problem() => ProblemOf(_voters, _outgoing, _learners, _learnersNext, _removed);
@@ -201,7 +201,7 @@ public sealed partial class Membership : IEquatable<Membership>
         return false;
     }
 
-    private static bool Meet(NodeId[] some, NodeId[] others)
+    private static bool Overlap(NodeId[] some, NodeId[] others)
     {
         foreach (var node in some)
         {
@@ -221,7 +221,7 @@ public sealed partial class Membership : IEquatable<Membership>
         return sorted;
     }
 
-    private static bool Rises(NodeId[] nodes)
+    private static bool IsAscending(NodeId[] nodes)
     {
         for (var i = 1; i < nodes.Length; i++)
         {

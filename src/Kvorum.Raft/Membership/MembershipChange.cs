@@ -98,7 +98,7 @@ public sealed record MembershipChange(
 
         if (now.IsLearner(New.Node) && now.Find(New.Node) is { } learner)
         {
-            return PlanNewGoal(now, learner, New);
+            return PlanReplaceByLearner(now, learner, New);
         }
 
         if (ProblemOf(New, now, self: null) is { } problem)
@@ -111,7 +111,7 @@ public sealed record MembershipChange(
     }
 
     /// <summary>Plans the replacement of a voter by an existing learner, which keeps its name and addresses.</summary>
-    private MembershipPlan PlanNewGoal(Membership now, MemberRecord learner, MemberRecord wanted)
+    private MembershipPlan PlanReplaceByLearner(Membership now, MemberRecord learner, MemberRecord wanted)
     {
         if (learner.Replaces is { } other)
         {
@@ -266,18 +266,18 @@ public sealed record MembershipChange(
             return plan;
         }
 
-        var answering = 0;
+        var responding = 0;
         foreach (var voter in next.Voters)
         {
-            var answers = voter == leader || peers.Any(peer => peer.Node == voter && peer.IsActive && peer.MayVote);
-            answering += answers ? 1 : 0;
+            var responds = voter == leader || peers.Any(peer => peer.Node == voter && peer.IsActive && peer.MayVote);
+            responding += responds ? 1 : 0;
         }
 
         var needed = Majority.Size(next.Voters.Length);
-        return answering >= needed
+        return responding >= needed
             ? plan
             : MembershipPlan.Refused(
-                $"of the {next.Voters.Length} voters afterwards only {answering} answer now, {needed} are needed "
+                $"of the {next.Voters.Length} voters afterwards only {responding} answer now, {needed} are needed "
                 + $"(voters now: {string.Join(", ", now.Voters.ToArray().Select(node => Named(now, node)))}).");
     }
 

@@ -26,7 +26,7 @@ public sealed class LogMender
     private readonly HashSet<NodeId> _timedOut = [];
     private int _backOffTicks;
     private EntryId? _beforePending;
-    private LogRun _end;
+    private LogRun _tail;
     private NodeId[] _peers = [];
     private int _asked;
     private LogIndex _askedFrom;
@@ -34,7 +34,7 @@ public sealed class LogMender
     private long _fetchedBytes;
     private long _now;
     private long _askedAt = long.MinValue / 2;
-    private long _movedAt;
+    private long _progressAt;
     private long _leaderSince;
     private long _leaderHeardAt = long.MinValue / 2;
     private long _leaderRefusedAt = long.MinValue / 2;
@@ -49,7 +49,7 @@ public sealed class LogMender
         _options = options;
         _hardState = log.HardState;
         _covered = covered;
-        _end = log.Runs[^1];
+        _tail = log.Runs[^1];
         _earlier = [.. log.Runs.SkipLast(1).Select(WithPrevious).OfType<LogRun>()];
         Join();
     }
@@ -80,7 +80,7 @@ public sealed class LogMender
     /// <summary>The lowest entry that is missing as far as is known.</summary>
     public LogIndex MissingFirst => LogIndex.Min(Wanted, MissingLast);
 
-    private LogEntry First => _end.Entries[0];
+    private LogEntry First => _tail.Entries[0];
 
     private bool IsLeaderHeard => _now - _leaderHeardAt <= _options.LeaderSilenceTicksMax;
 
@@ -90,7 +90,7 @@ public sealed class LogMender
     /// </summary>
     private bool IsTooLarge => _fetchedBytes > _options.FetchedBytesMax && IsLeaderHeard;
 
-    private long StuckSince => Math.Max(_leaderSince, _movedAt);
+    private long StuckSince => Math.Max(_leaderSince, _progressAt);
 
     /// <summary>
     /// Whether the leader has refused since the last progress, or cannot be asked because it is not a known peer.
@@ -155,7 +155,7 @@ public sealed class LogMender
         switch (message)
         {
             case MendRequest request:
-                return Answer(request);
+                return Respond(request);
             case MendReply reply when Mended is null && !IsTooLarge && _peers.Contains(reply.From):
                 return OnReply(reply);
             case AppendEntries or Heartbeat or InstallSnapshot or MembershipNotice when message.Term >= _hardState.Term:
@@ -210,7 +210,7 @@ public sealed class LogMender
             return null; // The reply is stale: the tail has grown since, or another peer was asked.
         }
 
-        if (reply.Result is not MendResult.Found || (reply.Entries.IsEmpty && _end.Previous is not null))
+        if (reply.Result is not MendResult.Found || (reply.Entries.IsEmpty && _tail.Previous is not null))
         {
             // Try each peer once, then wait for the retry interval.
             _leaderRefusedAt = reply.From == _leader ? _now : _leaderRefusedAt;
@@ -224,7 +224,7 @@ public sealed class LogMender
         }
 
         _refusals = 0;
-        _movedAt = _now;
+        _progressAt = _now;
         return Mended is null ? Ask(reply.From) : null;
     }
 
@@ -255,7 +255,7 @@ public sealed class LogMender
 
         if (isToTheEnd)
         {
-            _end = new LogRun(_beforePending, new JoinedEntries([.. _pending], 0, _pending.Count, _end.Entries));
+            _tail = new LogRun(_beforePending, new JoinedEntries([.. _pending], 0, _pending.Count, _tail.Entries));
             _pending.Clear();
             Join();
         }
@@ -268,26 +268,26 @@ public sealed class LogMender
     /// </summary>
     private void Join()
     {
-        while (_end.Previous is { } previous && TakeRunWith(previous) is { } run)
+        while (_tail.Previous is { } previous && TakeRunWith(previous) is { } run)
         {
             var count = (int)previous.Index.CountSince(run.Previous!.Value.Index);
-            _end = new LogRun(run.Previous, new JoinedEntries(run.Entries, 0, count, _end.Entries));
+            _tail = new LogRun(run.Previous, new JoinedEntries(run.Entries, 0, count, _tail.Entries));
         }
 
-        if (_end.Previous is { } start)
+        if (_tail.Previous is { } start)
         {
             // A range that reaches this index without containing the tail's predecessor was overwritten by the lost
             // records.
             _earlier.RemoveAll(run => LastOf(run).Index >= start.Index);
             if (start.Index <= _covered)
             {
-                Mended = Checked(start, _end.Entries);
+                Mended = Checked(start, _tail.Entries);
             }
         }
 
         if (Mended is null && First.Index <= _covered)
         {
-            Mended = Checked(First.Id, JoinedEntries.WithoutFirst(_end.Entries));
+            Mended = Checked(First.Id, JoinedEntries.WithoutFirst(_tail.Entries));
         }
     }
 
@@ -327,25 +327,25 @@ public sealed class LogMender
     /// <summary>
     /// Serves a peer's repair request from the intact ranges, which may hold the entries that the peer lacks.
     /// </summary>
-    private MendReply Answer(MendRequest request)
+    private MendReply Respond(MendRequest request)
     {
         MendReply? best = null;
-        foreach (var run in _earlier.Append(WithPrevious(_end)).OfType<LogRun>())
+        foreach (var run in _earlier.Append(WithPrevious(_tail)).OfType<LogRun>())
         {
             if (!Has(run, request.Before) || request.Before.Index == run.Previous!.Value.Index)
             {
                 continue;
             }
 
-            var reply = Answer(request, run);
+            var reply = Respond(request, run);
             best = best is null || reply.Previous.Index < best.Previous.Index ? reply : best;
         }
 
-        var isHere = _end.Entries.Count > 0 && First.Id == request.Before;
+        var isHere = _tail.Entries.Count > 0 && First.Id == request.Before;
         return best ?? Reply(request, isHere ? MendResult.Gone : MendResult.Unknown, EntryId.Start, default);
     }
 
-    private MendReply Answer(MendRequest request, LogRun run)
+    private MendReply Respond(MendRequest request, LogRun run)
     {
         var start = run.Previous!.Value; // WithPrevious has given every range a predecessor.
         var first = LogIndex.Min(LogIndex.Max(request.First, start.Index.Next), request.Before.Index);
@@ -392,7 +392,7 @@ public sealed class LogMender
             return entry == start;
         }
 
-        var place = entry.Index.CountSince(start.Index) - 1;
-        return place < (ulong)run.Entries.Count && run.Entries[(int)place].Id == entry;
+        var position = entry.Index.CountSince(start.Index) - 1;
+        return position < (ulong)run.Entries.Count && run.Entries[(int)position].Id == entry;
     }
 }

@@ -27,9 +27,9 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
     /// <summary>
     /// The bytes that may still be sent before the window is full; negative if the last message overfilled it.
     /// </summary>
-    public long RoomBytes => _link.Bytes - Bytes;
+    public long FreeBytes => _link.Bytes - Bytes;
 
-    public bool IsFull => Count == _ring.Length || RoomBytes <= 0;
+    public bool IsFull => Count == _ring.Length || FreeBytes <= 0;
 
     /// <summary>Records a sent message whose last entry is <paramref name="last"/>.</summary>
     public void Add(LogIndex last, int bytes, ulong now = 0)

@@ -20,7 +20,7 @@ internal sealed class Peer(NodeId node, Membership membership)
     public bool MayVote { get; set; } = true;
 
     /// <summary>Whether the peer's data directory is known to have been replaced or to have lost data.</summary>
-    public bool HasLostMemory { get; set; }
+    public bool HasLostData { get; set; }
 
     /// <summary>Whether the connection broke, with neither a reconnection nor a message from the peer since.</summary>
     public bool IsLinkLost { get; set; }
@@ -32,7 +32,7 @@ internal sealed class Peer(NodeId node, Membership membership)
     public bool IsUnconnected { get; set; }
 
     /// <summary>Whether a disk read for the peer's log repair is in progress. Only one runs at a time.</summary>
-    public bool IsMendingRead { get; set; }
+    public bool IsReadingForRepair { get; set; }
 
     public bool IsVoter => IsIncoming || IsOutgoing;
 

@@ -53,10 +53,10 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     public bool IsFetching { get; set; }
 
     /// <summary>The tick of the peer's last message in this term.</summary>
-    public ulong HeardAt { get; set; } = now;
+    public ulong LastContactAt { get; set; } = now;
 
     /// <summary>Whether any message from the peer has arrived in this term.</summary>
-    public bool HasAnswered { get; set; }
+    public bool HasResponded { get; set; }
 
     public bool CanSend => State switch
     {
@@ -68,7 +68,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// <summary>
     /// The tick at which the unresponsive peer was last sent a <see cref="MembershipNotice"/>; 0 for never.
     /// </summary>
-    public ulong NoticedAt { get; set; }
+    public ulong NoticeSentAt { get; set; }
 
     /// <summary>Learner: the index that completes its current catch-up round.</summary>
     public LogIndex RoundTarget { get; set; } = next;
@@ -77,12 +77,12 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     public ulong RoundStartedAt { get; set; } = now;
 
     /// <summary>Learner: how many rounds in a row it completed within an election timeout.</summary>
-    public int KeptRounds { get; set; }
+    public int TimelyRounds { get; set; }
 
     /// <summary>
     /// The tick at which the retransmission timer last restarted: on progress, or on a send with nothing in flight.
     /// </summary>
-    public ulong MovedAt { get; set; } = now;
+    public ulong LastProgressAt { get; set; } = now;
 
     /// <summary>The newest read round the peer confirmed.</summary>
     public ulong ReadRound { get; set; }
@@ -123,7 +123,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         Match = match;
         Next = LogIndex.Max(Next, match.Next);
         Inflight.FreeTo(match);
-        MovedAt = now;
+        LastProgressAt = now;
         return true;
     }
 
@@ -134,13 +134,13 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         {
             IsPaused = true;
             ProbeBytes = bytes;
-            MovedAt = now;
+            LastProgressAt = now;
             return;
         }
 
         if (Inflight.Count == 0)
         {
-            MovedAt = now;
+            LastProgressAt = now;
         }
 
         Next = last.Next;
@@ -152,12 +152,12 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// </summary>
     public void OnLinkBusy(ulong now)
     {
-        HeardAt = now;
+        LastContactAt = now;
         _busyUntil = now + (ulong)options.ElectionTicks;
     }
 
     /// <summary>Returns the ticks since the last progress, or 0 while a large message is occupying the link.</summary>
-    public ulong StalledTicks(ulong now) => now < _busyUntil ? 0 : now - MovedAt;
+    public ulong StalledTicks(ulong now) => now < _busyUntil ? 0 : now - LastProgressAt;
 
     /// <summary>
     /// Probes a live peer again if its acknowledgement is overdue: a message was lost, or its link or disk is slow.
@@ -199,7 +199,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     {
         Match = LogIndex.Zero;
         CommitSent = LogIndex.Zero;
-        KeptRounds = 0;
+        TimelyRounds = 0;
         RoundTarget = Next;
         BecomeProbe(Next);
     }
@@ -220,7 +220,7 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
         Snapshot = snapshot;
         SnapshotBytes = snapshot.Length;
         Stream.Begin(snapshot.Length);
-        MovedAt = now;
+        LastProgressAt = now;
         Inflight.Clear();
     }
 }

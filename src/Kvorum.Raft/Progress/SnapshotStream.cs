@@ -6,7 +6,7 @@ namespace Kvorum.Raft;
 /// </summary>
 /// <remarks>
 /// Chunks are read, sent and stored in order, so three offsets describe the state: <see cref="Stored"/> &lt;=
-/// <see cref="Sent"/> &lt;= <see cref="Asked"/>.
+/// <see cref="Sent"/> &lt;= <see cref="Requested"/>.
 /// </remarks>
 /// <param name="chunksMax">The most chunks asked for and not yet stored.</param>
 /// <param name="chunkBytesMax">Size of a chunk.</param>
@@ -17,7 +17,7 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     /// <summary>
     /// The value of <see cref="Sent"/> when the peer was last probed for its offset; null if no probe is pending.
     /// </summary>
-    private ulong? _questionAt;
+    private ulong? _probeAt;
 
     /// <summary>
     /// The end of the range being retransmitted. Until the peer gets past it, only a probe can detect another loss.
@@ -32,22 +32,22 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     public ulong Sent { get; private set; }
 
     /// <summary>The offset of the first byte that has not been requested from disk.</summary>
-    public ulong Asked { get; private set; }
+    public ulong Requested { get; private set; }
 
     /// <summary>Chunks under way: being read, or sent and not stored.</summary>
-    public int Count => (int)((Asked - Stored + (ulong)chunkBytesMax - 1) / (ulong)chunkBytesMax);
+    public int Count => (int)((Requested - Stored + (ulong)chunkBytesMax - 1) / (ulong)chunkBytesMax);
 
     /// <summary>Starts a transfer, for which the peer's offset is not known yet.</summary>
     public void Begin(ulong length)
     {
         _length = length;
-        _questionAt = null;
+        _probeAt = null;
         _resentUntil = 0;
         Restart(0);
     }
 
     /// <summary>Records that the peer is being probed for its offset.</summary>
-    public void Questioned() => _questionAt = Sent;
+    public void OnProbeSent() => _probeAt = Sent;
 
     /// <summary>Handles the offset that the peer reported, and rewinds if chunks were lost.</summary>
     public void OnStored(ulong offset)
@@ -66,22 +66,22 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
             Restart(offset);
         }
 
-        if (_questionAt <= Stored)
+        if (_probeAt <= Stored)
         {
-            _questionAt = null;
+            _probeAt = null;
         }
     }
 
     /// <summary>The next chunk to read; null while the window is full or everything was asked for.</summary>
     public ulong? Next()
     {
-        if (Asked >= _length || Count >= chunksMax)
+        if (Requested >= _length || Count >= chunksMax)
         {
             return null;
         }
 
-        var next = Asked;
-        Asked = Math.Min(_length, next + (ulong)chunkBytesMax);
+        var next = Requested;
+        Requested = Math.Min(_length, next + (ulong)chunkBytesMax);
         return next;
     }
 
@@ -89,13 +89,13 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     /// Whether the chunk at this offset is the next to send. Any other was requested before the stream was
     /// repositioned.
     /// </summary>
-    public bool IsDue(ulong offset) => offset == Sent && offset < Asked;
+    public bool IsDue(ulong offset) => offset == Sent && offset < Requested;
 
     /// <summary>Records that the next chunk was sent.</summary>
     public void OnSent(int bytes)
     {
         Sent += (ulong)bytes;
-        Asked = Math.Max(Asked, Sent);
+        Requested = Math.Max(Requested, Sent);
     }
 
     /// <summary>
@@ -105,10 +105,10 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     /// </summary>
     private bool HasLost(ulong offset)
     {
-        if (_questionAt is { } at)
+        if (_probeAt is { } at)
         {
-            _questionAt = null;
-            return at > offset || (Sent == offset && Asked > offset);
+            _probeAt = null;
+            return at > offset || (Sent == offset && Requested > offset);
         }
 
         return Sent > offset && (offset > _resentUntil || _resentUntil == 0);
@@ -118,6 +118,6 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     {
         Stored = offset;
         Sent = offset;
-        Asked = offset;
+        Requested = offset;
     }
 }

@@ -34,13 +34,13 @@ internal static class Majority
         for (var i = 1; i < reached.Length; i++)
         {
             var value = reached[i];
-            var place = i;
-            for (; place > 0 && reached[place - 1] > value; place--)
+            var position = i;
+            for (; position > 0 && reached[position - 1] > value; position--)
             {
-                reached[place] = reached[place - 1];
+                reached[position] = reached[position - 1];
             }
 
-            reached[place] = value;
+            reached[position] = value;
         }
 
         return reached[reached.Length - Size(reached.Length)];

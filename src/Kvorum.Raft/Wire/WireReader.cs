@@ -10,19 +10,19 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
 {
     private readonly ReadOnlyMemory<byte> _input = input;
     private readonly ReadOnlySpan<byte> _span = input.Span;
-    private int _place;
+    private int _position;
 
     public string? Error { get; private set; }
 
-    public readonly int Remaining => _span.Length - _place;
+    public readonly int Remaining => _span.Length - _position;
 
     public void Fail(string error)
     {
         Error ??= error;
-        _place = _span.Length;
+        _position = _span.Length;
     }
 
-    public byte Byte() => Has(1) ? _span[_place++] : (byte)0;
+    public byte Byte() => Has(1) ? _span[_position++] : (byte)0;
 
     public bool Bool()
     {
@@ -42,8 +42,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             return 0;
         }
 
-        var value = BinaryPrimitives.ReadUInt32LittleEndian(_span[_place..]);
-        _place += sizeof(uint);
+        var value = BinaryPrimitives.ReadUInt32LittleEndian(_span[_position..]);
+        _position += sizeof(uint);
         return value;
     }
 
@@ -54,8 +54,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             return 0;
         }
 
-        var value = BinaryPrimitives.ReadUInt64LittleEndian(_span[_place..]);
-        _place += sizeof(ulong);
+        var value = BinaryPrimitives.ReadUInt64LittleEndian(_span[_position..]);
+        _position += sizeof(ulong);
         return value;
     }
 
@@ -114,8 +114,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
     public ReadOnlyMemory<byte> Bytes()
     {
         var length = Count(1);
-        var bytes = _input.Slice(_place, length);
-        _place += length;
+        var bytes = _input.Slice(_position, length);
+        _position += length;
         return bytes;
     }
 
@@ -134,7 +134,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
         var entries = new LogEntry[count];
         for (var i = 0; i < count; i++)
         {
-            if (!EntryCodec.TryDecode(_input[_place..], out entries[i], out var consumed))
+            if (!EntryCodec.TryDecode(_input[_position..], out entries[i], out var consumed))
             {
                 Fail($"Entry {i} of {count} is malformed.");
                 return [];
@@ -155,7 +155,7 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             }
 
             previous = id;
-            _place += consumed;
+            _position += consumed;
         }
 
         return entries;
@@ -185,8 +185,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             return 0;
         }
 
-        var value = BinaryPrimitives.ReadUInt16LittleEndian(_span[_place..]);
-        _place += sizeof(ushort);
+        var value = BinaryPrimitives.ReadUInt16LittleEndian(_span[_position..]);
+        _position += sizeof(ushort);
         return value;
     }
 
@@ -199,8 +199,8 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
             return "";
         }
 
-        var text = WireText.Read(_span.Slice(_place, length));
-        _place += length;
+        var text = WireText.Read(_span.Slice(_position, length));
+        _position += length;
         if (text is null)
         {
             Fail("A string is not valid UTF-8.");

@@ -14,7 +14,7 @@ public readonly record struct EngineIdentity(ulong ClusterId, ulong Node)
     }
 
     /// <exception cref="IOException">The directory belongs to another node. The message names both nodes.</exception>
-    internal void Demand(ReadOnlySpan<byte> stored, string path)
+    internal void EnsureMatches(ReadOnlySpan<byte> stored, string path)
     {
         var found = new EngineIdentity(
             BinaryPrimitives.ReadUInt64LittleEndian(stored), BinaryPrimitives.ReadUInt64LittleEndian(stored[8..]));

@@ -106,17 +106,17 @@ internal static class Keys
     /// Encodes the prefix of a key's history rows, optionally with spare bytes at the end. A zero byte is escaped as
     /// 0x00 0xFF and the key ends with two zeros, so that no suffix can change the order of keys.
     /// </summary>
-    public static byte[] HistoryStart(uint generation, ReadOnlySpan<byte> key, int room = 0)
+    public static byte[] HistoryStart(uint generation, ReadOnlySpan<byte> key, int extraBytes = 0)
     {
-        var stored = new byte[PrefixBytes + key.Length + key.Count((byte)0) + 2 + room];
+        var stored = new byte[PrefixBytes + key.Length + key.Count((byte)0) + 2 + extraBytes];
         WritePrefix(stored, generation, Table.History);
-        var place = PrefixBytes;
+        var offset = PrefixBytes;
         foreach (var octet in key)
         {
-            stored[place++] = octet;
+            stored[offset++] = octet;
             if (octet == 0)
             {
-                stored[place++] = 0xFF;
+                stored[offset++] = 0xFF;
             }
         }
 

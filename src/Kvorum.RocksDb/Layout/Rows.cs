@@ -34,7 +34,7 @@ internal static class Rows
     /// <returns>The encoded row.</returns>
     public static ReadOnlySpan<byte> Write(ref byte[] buffer, in RowHeader header, ReadOnlySpan<byte> value)
     {
-        var bytes = Room(ref buffer, HeaderBytes + value.Length);
+        var bytes = Reserve(ref buffer, HeaderBytes + value.Length);
         WriteHeader(bytes, header);
         value.CopyTo(bytes[HeaderBytes..]);
         return bytes;
@@ -43,7 +43,7 @@ internal static class Rows
     /// <summary>Writes a row that has the length of its value in place of the value.</summary>
     public static ReadOnlySpan<byte> WriteSeparate(ref byte[] buffer, in RowHeader header, int valueLength)
     {
-        var bytes = Room(ref buffer, SeparateBytes);
+        var bytes = Reserve(ref buffer, SeparateBytes);
         WriteHeader(bytes, header);
         bytes[IndirectFlagOffset] |= IndirectFlag;
         BinaryPrimitives.WriteInt32LittleEndian(bytes[HeaderBytes..], valueLength);
@@ -54,7 +54,7 @@ internal static class Rows
     public static ReadOnlySpan<byte> WriteDelta(
         ref byte[] buffer, in RowHeader header, Revision chainStart, ListDelta delta)
     {
-        var bytes = Room(ref buffer, DeltaHeaderBytes + delta.Encoded.Length);
+        var bytes = Reserve(ref buffer, DeltaHeaderBytes + delta.Encoded.Length);
         WriteHeader(bytes, header);
         bytes[IndirectFlagOffset] |= IndirectFlag;
         WriteRevision(bytes[HeaderBytes..], chainStart);
@@ -79,7 +79,7 @@ internal static class Rows
     /// <param name="since">Main revision of the row that superseded it, or <see cref="Tombstone"/>.</param>
     public static ReadOnlySpan<byte> WriteHistory(ref byte[] buffer, long since, ReadOnlySpan<byte> row)
     {
-        var bytes = Room(ref buffer, HistoryPrefixBytes + row.Length);
+        var bytes = Reserve(ref buffer, HistoryPrefixBytes + row.Length);
         BinaryPrimitives.WriteInt64LittleEndian(bytes, since);
         row.CopyTo(bytes[HistoryPrefixBytes..]);
         return bytes;
@@ -112,7 +112,7 @@ internal static class Rows
         BinaryPrimitives.WriteInt64LittleEndian(bytes[28..], header.Lease);
     }
 
-    private static Span<byte> Room(ref byte[] buffer, int length)
+    private static Span<byte> Reserve(ref byte[] buffer, int length)
     {
         if (buffer.Length < length)
         {

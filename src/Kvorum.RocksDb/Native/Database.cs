@@ -71,9 +71,9 @@ internal sealed unsafe class Database
     /// <summary>Whether the database is closed, so that RocksDB no longer accesses the directory.</summary>
     public bool IsClosed => _isClosed;
 
-    public void Hold() => Interlocked.Increment(ref _holders);
+    public void AddReference() => Interlocked.Increment(ref _holders);
 
-    public void LetGo()
+    public void Release()
     {
         if (Interlocked.Decrement(ref _holders) > 0)
         {
@@ -173,7 +173,7 @@ internal sealed unsafe class Database
         }
         catch (EngineCorruptException e)
         {
-            DamageNote.Write(_path, e.Message);
+            CorruptionMarker.Write(_path, e.Message);
             Damaged?.Invoke(e);
             throw;
         }

@@ -40,10 +40,12 @@ internal sealed unsafe class Iterator : IForwardCursor
     /// <param name="skipsMax">
     /// A move stops after skipping this many deletion markers and old versions; null for no limit.
     /// </param>
-    /// <param name="isWalk">Whether this is a full scan, which reads ahead and does not fill the block cache.</param>
+    /// <param name="isFullScan">
+    /// Whether this is a full scan, which reads ahead and does not fill the block cache.
+    /// </param>
     public Iterator(
         Database database, nint snapshot, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, int? skipsMax = null,
-        bool isWalk = false)
+        bool isFullScan = false)
     {
         _database = database;
         _bounds = (byte*)NativeMemory.Alloc((nuint)(start.Length + end.Length));
@@ -58,7 +60,7 @@ internal sealed unsafe class Iterator : IForwardCursor
             Native.rocksdb_readoptions_set_snapshot(_options, snapshot);
         }
 
-        if (isWalk)
+        if (isFullScan)
         {
             Native.rocksdb_readoptions_set_fill_cache(_options, 0);
             Native.rocksdb_readoptions_set_readahead_size(_options, WalkReadAheadBytes);
@@ -80,7 +82,7 @@ internal sealed unsafe class Iterator : IForwardCursor
     }
 
     /// <summary>Whether the last move returned false because of the skip limit, so there may be more keys.</summary>
-    public bool HasGivenUp { get; private set; }
+    public bool HasReachedSkipLimit { get; private set; }
 
     public bool Seek(ReadOnlySpan<byte> key)
     {
@@ -136,15 +138,16 @@ internal sealed unsafe class Iterator : IForwardCursor
             nuint length;
             _key = Native.rocksdb_iter_key(_handle, &length);
             _keyLength = (int)length;
-            HasGivenUp = false;
+            HasReachedSkipLimit = false;
             return true;
         }
 
         byte* error = null;
         Native.rocksdb_iter_get_error(_handle, &error);
         _keyLength = 0;
-        HasGivenUp = MemoryMarshal.CreateReadOnlySpanFromNullTerminated(error).IndexOf("internal keys skipped"u8) >= 0;
-        if (HasGivenUp)
+        HasReachedSkipLimit =
+            MemoryMarshal.CreateReadOnlySpanFromNullTerminated(error).IndexOf("internal keys skipped"u8) >= 0;
+        if (HasReachedSkipLimit)
         {
             Native.rocksdb_free(error);
         }

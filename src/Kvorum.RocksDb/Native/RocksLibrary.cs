@@ -31,7 +31,7 @@ public static class RocksLibrary
             + "install the system's, version 7.8 or later (Debian 12: apt-get install librocksdb7.8).";
 
     /// <exception cref="RocksMissingException">No usable RocksDB library is installed.</exception>
-    internal static void Demand()
+    internal static void EnsureLoaded()
     {
         if (Missing is { } reason)
         {

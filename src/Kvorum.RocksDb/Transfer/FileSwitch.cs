@@ -11,10 +11,11 @@ namespace Kvorum.RocksDb;
 internal sealed class FileSwitch(IDisk disk, string path)
 {
     /// <summary>
-    /// The text of the switch's marker. It is stored as a <see cref="DamageNote"/>, so that earlier releases refuse to
-    /// open a mix of old and new files.
+    /// The text of the switch's marker. It is stored as a <see cref="CorruptionMarker"/>, so that earlier releases
+    /// refuse to open a mix of old and new files.
     /// </summary>
-    private const string Note = "its files were being replaced with the leader's. Start the node once with Kvorum 0.5 "
+    private const string MarkerText =
+        "its files were being replaced with the leader's. Start the node once with Kvorum 0.5 "
         + "or later, which finishes that.";
 
     public string Incoming { get; } = Path.Combine(path, "incoming");
@@ -22,18 +23,18 @@ internal sealed class FileSwitch(IDisk disk, string path)
     /// <summary>
     /// Whether the old state has been abandoned, so that <see cref="Finish"/> must run before the directory is opened.
     /// </summary>
-    public bool IsCommitted => disk.Exists(At(DamageNote.Name)) && HasNote();
+    public bool IsCommitted => disk.Exists(At(CorruptionMarker.Name)) && HasSwitchMarker();
 
     /// <summary>
     /// Writes the marker in advance, so that the switch needs no more disk space. The new database must be closed.
     /// </summary>
     public void Prepare()
     {
-        FileArchive.Save(disk, Path.Combine(Incoming, DamageNote.Name), Note);
+        FileArchive.Save(disk, Path.Combine(Incoming, CorruptionMarker.Name), MarkerText);
         disk.SyncDirectory(Incoming);
     }
 
-    public void Commit() => MoveUp([DamageNote.Name]);
+    public void Commit() => MoveUp([CorruptionMarker.Name]);
 
     /// <summary>Completes a committed switch, and otherwise does nothing.</summary>
     public void Finish()
@@ -51,7 +52,7 @@ internal sealed class FileSwitch(IDisk disk, string path)
         // location shows whether this step is done.
         if (disk.Exists(Path.Combine(Incoming, FileArchive.Current)))
         {
-            foreach (var name in disk.List(path).Where(name => name != DamageNote.Name))
+            foreach (var name in disk.List(path).Where(name => name != CorruptionMarker.Name))
             {
                 disk.Delete(At(name));
             }
@@ -61,7 +62,7 @@ internal sealed class FileSwitch(IDisk disk, string path)
         }
 
         MoveUp(disk.List(Incoming));
-        disk.Delete(At(DamageNote.Name));
+        disk.Delete(At(CorruptionMarker.Name));
         disk.SyncDirectory(path);
     }
 
@@ -72,11 +73,11 @@ internal sealed class FileSwitch(IDisk disk, string path)
 
     private string At(string name) => Path.Combine(path, name);
 
-    private bool HasNote()
+    private bool HasSwitchMarker()
     {
-        using var file = disk.Open(At(DamageNote.Name), create: false);
-        var text = new byte[Note.Length + 1];
-        return Ascii.Equals(text.AsSpan(0, file.Read(text, 0)), Note);
+        using var file = disk.Open(At(CorruptionMarker.Name), create: false);
+        var text = new byte[MarkerText.Length + 1];
+        return Ascii.Equals(text.AsSpan(0, file.Read(text, 0)), MarkerText);
     }
 
     private void MoveUp(IReadOnlyList<string> names)

@@ -20,7 +20,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private static readonly TimeSpan RefusalTime = TimeSpan.FromMinutes(10);
 
     /// <summary>A follower's check of the archive is reported as hung after this time.</summary>
-    private static readonly TimeSpan LookTimeMax = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan CheckTimeMax = TimeSpan.FromSeconds(40);
 
     private readonly Lock _lock = new();
 
@@ -44,7 +44,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     // The results of this node's checks as a follower.
     private bool _isUnshared;
     private string? _accessProblem;
-    private long? _lookingSince;
+    private long? _checkingSince;
 
     /// <summary>The timeline being written, and a number that rises whenever its files must be checked again.</summary>
     public (Timeline? Timeline, long Epoch) Current
@@ -76,7 +76,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
             var status = new ArchiveStatus(
                 location, _isWriting, _timeline?.Name, _isRestorable ? _revision : null, 0, null, _failures, _gaps)
             { Newest = _newest is null ? null : MomentOf(_newest), Missing = _missing };
-            var isHung = _lookingSince is { } since && time.GetElapsedTime(since) > LookTimeMax;
+            var isHung = _checkingSince is { } since && time.GetElapsedTime(since) > CheckTimeMax;
             return _isWriting
                 ? status with
                 {
@@ -89,7 +89,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
                 : status with
                 {
                     IsUnshared = _isUnshared,
-                    AccessProblem = isHung ? $"It has not responded for {LookTimeMax.TotalSeconds} s." : _accessProblem,
+                    AccessProblem = isHung
+                        ? $"It has not responded for {CheckTimeMax.TotalSeconds} s."
+                        : _accessProblem,
                 };
         }
     }
@@ -166,12 +168,12 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     {
         lock (_lock)
         {
-            var wasBlind = _isUnshared || _accessProblem is not null;
+            var wasUnreadable = _isUnshared || _accessProblem is not null;
             _lostTimeline = lost;
             _isUnshared = false;
             _accessProblem = null;
             _newest = lost is null ? _newest : null;
-            return wasBlind;
+            return wasUnreadable;
         }
     }
 
@@ -184,11 +186,11 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    public void OnLooking(bool isLooking)
+    public void OnChecking(bool isChecking)
     {
         lock (_lock)
         {
-            _lookingSince = isLooking ? time.GetTimestamp() : null;
+            _checkingSince = isChecking ? time.GetTimestamp() : null;
         }
     }
 
@@ -244,7 +246,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private void Record(int work, Exception? failure)
     {
         var cause = failure is KvorumException ? $"{ArchiveFindings.NotServing}: " : "";
-        var problem = failure is null ? null : cause + TypedText.Excerpt(failure.Message, 500);
+        var problem = failure is null ? null : cause + UserInputText.Excerpt(failure.Message, 500);
         bool isFirst;
         lock (_lock)
         {

@@ -54,7 +54,7 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
             }),
             StartAsync(Job.ArchiveCheck, () =>
             {
-                for (var watch = new ArchiveWatch(target); !stop.WaitHandle.WaitOne(Tick);)
+                for (var watch = new ArchiveMonitor(target); !stop.WaitHandle.WaitOne(Tick);)
                 {
                     watch.Step(stop);
                 }

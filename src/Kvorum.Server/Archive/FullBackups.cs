@@ -11,7 +11,7 @@ internal sealed class FullBackups(ArchiveTarget target)
     /// </summary>
     private const long LogBytesMin = 256 << 20;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PruneIntervalMax = TimeSpan.FromMinutes(10);
 
     /// <summary>
@@ -28,7 +28,7 @@ internal sealed class FullBackups(ArchiveTarget target)
     private readonly HashSet<string> _kept = [];
     private long _epoch = -1;
     private long _auditedAt;
-    private long _lookedAt;
+    private long _checkedAt;
     private long _prunedAt;
     private TimeSpan _auditInterval;
 
@@ -51,11 +51,11 @@ internal sealed class FullBackups(ArchiveTarget target)
             return;
         }
 
-        var looks = epoch != _epoch || target.Time.GetElapsedTime(_lookedAt) >= LookInterval;
-        _lookedAt = looks ? target.Time.GetTimestamp() : _lookedAt;
+        var isCheckDue = epoch != _epoch || target.Time.GetElapsedTime(_checkedAt) >= CheckInterval;
+        _checkedAt = isCheckDue ? target.Time.GetTimestamp() : _checkedAt;
         var prunes = epoch != _epoch || target.Time.GetElapsedTime(_prunedAt) >= PruneInterval;
         if (prunes || target.Time.GetElapsedTime(_auditedAt) >= _auditInterval
-            || (looks && _newest is not null && !_store.Exists(_newest.Name, cancel)))
+            || (isCheckDue && _newest is not null && !_store.Exists(_newest.Name, cancel)))
         {
             Audit(timeline, epoch, cancel);
         }
@@ -69,9 +69,9 @@ internal sealed class FullBackups(ArchiveTarget target)
         var isRestorable = false;
         try
         {
-            if (looks || !_isPostponed)
+            if (isCheckDue || !_isPostponed)
             {
-                TakeIfDue(timeline, epoch, looks ? OpenRequest(timeline, cancel) : null, cancel);
+                TakeIfDue(timeline, epoch, isCheckDue ? OpenRequest(timeline, cancel) : null, cancel);
             }
 
             isRestorable = _newest is not null;

@@ -52,7 +52,7 @@ internal static class Lineage
         ArchiveTarget target, Timeline timeline, IEnumerable<Timeline> others, bool isNew, CancellationToken cancel)
     {
         // A cluster that began empty replaces nothing: its disks may have been lost, and the archive is the only copy.
-        var hasSource = isNew && MemberNote.Load(target.Options.DataPath)?.Snapshot is not null;
+        var hasSource = isNew && MemberMetadata.Load(target.Options.DataPath)?.Snapshot is not null;
         var former = target.LastTimeline.Read();
         foreach (var other in others.Where(other => hasSource || other.Name == former))
         {

@@ -62,7 +62,7 @@ internal sealed class LogShipper(ArchiveTarget target)
         var hasMore = hasWork && Ship(_tip, target.Node.Marks.After(_tip.Last), cancel);
         if (hasWork && !hasMore && target.Time.GetElapsedTime(_writtenAt) >= HeartbeatInterval)
         {
-            Beat(_tip, cancel);
+            WriteHeartbeat(_tip, cancel);
         }
 
         var waiting = hasMore ? Math.Max(0, target.Now - _tip.Time) : 0;
@@ -85,7 +85,7 @@ internal sealed class LogShipper(ArchiveTarget target)
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
             limit.CancelAfter(LastBeatMax);
-            Beat(_tip, limit.Token);
+            WriteHeartbeat(_tip, limit.Token);
 
             // If an entry was applied meanwhile, no heartbeat was written. Shipping that entry records the time
             // instead.
@@ -182,10 +182,10 @@ internal sealed class LogShipper(ArchiveTarget target)
             && expected.ClusterId == timeline.ClusterId && !unusable.Contains(expected.Name)
                 ? expected.Name
                 : null;
-        var wasBlind = _progress.OnOpened(lost);
+        var wasUnreadable = _progress.OnOpened(lost);
         var reason = lost is not null ? $"{lost} has disappeared"
             : unusable is [var other, ..] ? $"{other} has another key, is damaged, or holds another history"
-            : wasBlind ? "this node cannot read what the former leader wrote"
+            : wasUnreadable ? "this node cannot read what the former leader wrote"
             : null;
         if (reason is not null)
         {
@@ -297,7 +297,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     }
 
     /// <summary>Records that nothing has changed, so that the idle time can be restored too.</summary>
-    private void Beat(ArchiveFile tip, CancellationToken cancel)
+    private void WriteHeartbeat(ArchiveFile tip, CancellationToken cancel)
     {
         var now = target.Now;
         target.CatchUp(cancel);

@@ -54,7 +54,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     public static AuditLog? Open(AuthOptions options, JobRunner jobs, ILogger logger, TimeProvider time)
     {
         var log = options.AuditLogPath is { } typed
-            ? new AuditLog(Path.GetFullPath(TypedPath.ResolveOption("--audit-log", typed)), jobs, logger, time)
+            ? new AuditLog(Path.GetFullPath(UserInputPath.ResolveOption("--audit-log", typed)), jobs, logger, time)
             : null;
         return log?.TryAppend([]) is { } problem ? throw new ArgumentException($"--audit-log: {problem}") : log;
     }

@@ -59,7 +59,7 @@ internal sealed partial class JwtTokens(
         {
             Require(
                 pair is [var name, _] && IsOption(name) && values.TryAdd(pair[0], pair[1]),
-                "sign-method=, priv-key=, pub-key= and ttl=, each at most once", TypedText.Quote(pair[0]));
+                "sign-method=, priv-key=, pub-key= and ttl=, each at most once", UserInputText.Quote(pair[0]));
         }
 
         var method = values.GetValueOrDefault("sign-method", "").ToUpperInvariant();
@@ -132,7 +132,7 @@ internal sealed partial class JwtTokens(
     {
         try
         {
-            return SavedText.ReadBytes(TypedPath.Resolve(path), KeyBytesMax);
+            return SavedText.ReadBytes(UserInputPath.Resolve(path), KeyBytesMax);
         }
         catch (Exception e) when (e is FileNotFoundException or DirectoryNotFoundException or PathTooLongException)
         {
@@ -186,7 +186,8 @@ internal sealed partial class JwtTokens(
         }
         catch (FormatException e)
         {
-            throw new ArgumentException($"--auth-token: expected for ttl= {e.Message}, found {TypedText.Quote(text)}.");
+            throw new ArgumentException(
+                $"--auth-token: expected for ttl= {e.Message}, found {UserInputText.Quote(text)}.");
         }
     }
 

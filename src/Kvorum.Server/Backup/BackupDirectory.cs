@@ -55,7 +55,7 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         }
 
         Owners.Save(backup.Name, Incarnations);
-        using var file = new SavedFile(Path.Combine(settings.Directory, backup.Name), disk);
+        using var file = new AtomicFile(Path.Combine(settings.Directory, backup.Name), disk);
         var nextCheck = 0L;
         snapshot.WriteTo(file.Content, () =>
         {

@@ -94,7 +94,7 @@ internal sealed class BackupSchedule(
         {
             _isPostponed = false;
             Interlocked.Increment(ref _failures);
-            var problem = TypedText.Escape(e.Message);
+            var problem = UserInputText.Escape(e.Message);
             if (problem != _problem)
             {
                 logger.BackupFailed(problem);

@@ -21,16 +21,16 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     /// The timeout for finding a running cluster. It is short, because members without a quorum respond late, which
     /// would delay every new cluster.
     /// </summary>
-    private static readonly TimeSpan FirstLookTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan DiscoveryTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Gets an identity for a node without data, joining the cluster if necessary; null if no cluster responds.
     /// </summary>
     /// <exception cref="IOException">The cluster refuses this node.</exception>
-    public async Task<MemberNote?> TryJoinAsync(CancellationToken cancel)
+    public async Task<MemberMetadata?> TryJoinAsync(CancellationToken cancel)
     {
         var others = options.InitialCluster.Where(member => member.Name != options.Name);
-        if (await FindAsync(others, FirstLookTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster, _))
+        if (await FindAsync(others, DiscoveryTimeout, cancel).ConfigureAwait(false) is not var (peer, cluster, _))
         {
             return null;
         }
@@ -42,16 +42,16 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         }
 
         using var http = Connect(peer, options.Auth);
-        return await new JoinQuestion(options, logger, time).AskAsync(http, [peer], Root, cancel).ConfigureAwait(false);
+        return await new JoinClient(options, logger, time).JoinAsync(http, [peer], Root, cancel).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Waits until it can decide whether this node is obsolete: either its cluster has removed it, or it has no data
     /// and waits for a cluster that will never form.
     /// </summary>
-    public async Task<bool> IsObsoleteAsync(MemberNote own, Func<NodeStatus> status, CancellationToken cancel)
+    public async Task<bool> IsObsoleteAsync(MemberMetadata own, Func<NodeStatus> status, CancellationToken cancel)
     {
-        if (IsEmpty() && own.ClusterId != MemberNote.Initial(options, snapshot: null).ClusterId)
+        if (IsEmpty() && own.ClusterId != MemberMetadata.Initial(options, snapshot: null).ClusterId)
         {
             return true; // The initial cluster has changed since the first start.
         }
@@ -76,7 +76,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             }
 
             wasMissing = found is not null;
-            await Task.Delay(ServerLimits.MemberNewsTimeout, time, cancel).ConfigureAwait(false);
+            await Task.Delay(ServerLimits.MembershipLagTimeout, time, cancel).ConfigureAwait(false);
         }
 
         bool IsEmpty() => own is { IsJoined: false, Snapshot: null }
@@ -89,10 +89,10 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
         using var limit = new CancellationTokenSource(timeout, time);
         using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancel, limit.Token);
         Response? first = null;
-        var questions = members.Select(member => TryAskAsync(member.PeerUrl, asking.Token));
-        await foreach (var question in Task.WhenEach(questions).ConfigureAwait(false))
+        var probes = members.Select(member => TryAskAsync(member.PeerUrl, asking.Token));
+        await foreach (var probe in Task.WhenEach(probes).ConfigureAwait(false))
         {
-            first ??= await question.ConfigureAwait(false);
+            first ??= await probe.ConfigureAwait(false);
             if (first is not null)
             {
                 await asking.CancelAsync().ConfigureAwait(false);
@@ -110,7 +110,7 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             using var http = Connect(peer, login: null);
             var response = await http.GetStringAsync(new Uri($"{Root}/v1/members"), cancel).ConfigureAwait(false);
             return new Response(
-                peer, JoinQuestion.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)),
+                peer, JoinClient.Read(response, options.Name, MemberUrl.OwnPeerUrl(options)),
                 MembersReport.Parse(Encoding.UTF8.GetBytes(response)).Removed ?? []);
         }
         catch (Exception error) when (error is HttpRequestException or FormatException or OperationCanceledException)
@@ -122,5 +122,5 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
     private HttpClient Connect(Uri peer, AuthOptions? login) => MemberClient.Create(
         MemberClient.NewPeerHandler((_, cancel) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, cancel)), login);
 
-    private sealed record Response(Uri Peer, MemberNote Cluster, IReadOnlyList<string> Removed);
+    private sealed record Response(Uri Peer, MemberMetadata Cluster, IReadOnlyList<string> Removed);
 }

@@ -3,14 +3,14 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server;
 
 /// <summary>The findings with which a node reports a second cluster, a foreign node or a copy of itself.</summary>
-internal sealed class IdentityFindings(ServerOptions options, MemberNote note)
+internal sealed class IdentityFindings(ServerOptions options, MemberMetadata metadata)
 {
     /// <summary>The finding for <see cref="IdentityVerdict.Report"/>.</summary>
     public Finding Split(Respondent other)
     {
         var name = other.Name;
         var url = other.Contact.Url;
-        var finding = other.Contact.Reason is ContactReason.Duplicate && other.Cluster == note.ClusterId
+        var finding = other.Contact.Reason is ContactReason.Duplicate && other.Cluster == metadata.ClusterId
             ? new Finding(
                 Severity.Broken, "duplicate-member",
                 $"{name} runs twice: at {MemberUrl.OwnPeerUrl(options)} and at {url}.",
@@ -29,44 +29,44 @@ internal sealed class IdentityFindings(ServerOptions options, MemberNote note)
     /// <summary>The finding for <see cref="IdentityVerdict.Pause"/>.</summary>
     public Finding Paused(Respondent member) => new(
         Severity.Broken, Finding.MustJoin,
-        $"{note.Name} serves nothing: it runs as a cluster of one, but the cluster of {member.Name} at "
+        $"{metadata.Name} serves nothing: it runs as a cluster of one, but the cluster of {member.Name} at "
         + $"{member.Contact.Url} lists it as a member. Its disk was probably wiped or rolled back.",
-        $"Stop {note.Name}, move its data directory away, and start it with --join URL in place of --initial-cluster. "
-        + "That directory keeps any writes that it took alone. If it is meant to be a new cluster, stop the other "
-        + "members, or add --ignore-running-cluster.")
+        $"Stop {metadata.Name}, move its data directory away, and start it with --join URL in place of "
+        + "--initial-cluster. That directory keeps any writes that it took alone. If it is meant to be a new cluster, "
+        + "stop the other members, or add --ignore-running-cluster.")
     {
-        Nodes = [note.Name],
+        Nodes = [metadata.Name],
     };
 
     /// <summary>The finding for <see cref="IdentityVerdict.WaitForMembers"/>.</summary>
     public Finding RestoreWaits(Respondent running) => new(
         Severity.Weak, "restore-waits",
-        $"{note.Name} was restored and waits for the other members of its restore, while cluster "
+        $"{metadata.Name} was restored and waits for the other members of its restore, while cluster "
         + $"{running.Cluster:x16} still has a leader and a member at its address.",
-        $"Restore the same backup on the other members. To rejoin the running cluster instead, stop {note.Name}, move "
-        + "its data directory away, and start it with --join URL in place of --initial-cluster.")
+        $"Restore the same backup on the other members. To rejoin the running cluster instead, stop {metadata.Name}, "
+        + "move its data directory away, and start it with --join URL in place of --initial-cluster.")
     {
-        Nodes = [note.Name],
+        Nodes = [metadata.Name],
     };
 
     public Finding ForeignCaller(ulong cluster) => new(
         Severity.Weak, "foreign-peer",
-        $"A node of another cluster, {cluster:x16}, keeps calling {note.Name} as one of its members.",
+        $"A node of another cluster, {cluster:x16}, keeps calling {metadata.Name} as one of its members.",
         "The log names its address. If both clusters have taken writes, first save a backup of each. Decide which "
         + "one you keep. Then move the data directories of the other's nodes away, and start them with the "
         + "--initial-cluster of the one that you keep and --initial-cluster-state existing.")
     {
-        Nodes = [note.Name],
+        Nodes = [metadata.Name],
     };
 
     /// <param name="hasLeader">Whether this node has a leader, which makes the peer the one to replace.</param>
     public Finding ForeignDirectory(string peer, bool hasLeader) => new(
         Severity.Weak, Finding.ForeignDirectory,
-        $"{note.Name} and {peer} refuse each other: their data directories belong to different clusters that were "
+        $"{metadata.Name} and {peer} refuse each other: their data directories belong to different clusters that were "
         + "created with the same settings.",
         (hasLeader ? $"Stop {peer}" : "Stop the one that does not belong to the working majority")
         + ", move its data directory away, and start it with --join URL in place of --initial-cluster.")
     {
-        Nodes = [hasLeader ? peer : note.Name],
+        Nodes = [hasLeader ? peer : metadata.Name],
     };
 }

@@ -10,8 +10,8 @@ internal static class IdentityProbe
     public static async Task<Respondent[]> AskAsync(
         OwnIdentity own, IEnumerable<Contact> contacts, LiveCredentials tls, CancellationToken cancel)
     {
-        var questions = contacts.DistinctBy(contact => contact.Url).Select(one => TryAskAsync(own, one, tls, cancel));
-        return [.. (await Task.WhenAll(questions).ConfigureAwait(false)).OfType<Respondent>()];
+        var probes = contacts.DistinctBy(contact => contact.Url).Select(one => TryAskAsync(own, one, tls, cancel));
+        return [.. (await Task.WhenAll(probes).ConfigureAwait(false)).OfType<Respondent>()];
     }
 
     /// <returns>Null if the request fails. A peer port responds only after a linearizable read.</returns>
@@ -21,7 +21,7 @@ internal static class IdentityProbe
         try
         {
             var body = await http.GetByteArrayAsync(new Uri($"{root}/v1/members"), cancel).ConfigureAwait(false);
-            return JoinQuestion.MembersOf(MembersReport.Parse(body));
+            return JoinClient.MembersOf(MembersReport.Parse(body));
         }
         catch (Exception error) when (error is HttpRequestException or FormatException or OverflowException
             or OperationCanceledException)
@@ -35,13 +35,13 @@ internal static class IdentityProbe
     {
         try
         {
-            if (await PeerHttp.WhoIsThereAsync(contact.Url, tls, cancel).ConfigureAwait(false) is not { } heard)
+            if (await PeerHttp.IdentifyAsync(contact.Url, tls, cancel).ConfigureAwait(false) is not { } received)
             {
                 return null;
             }
 
-            var hello = heard.Hello;
-            var other = new Respondent(contact, hello.ClusterId, hello.Node, hello.Incarnation, heard.Process);
+            var hello = received.Hello;
+            var other = new Respondent(contact, hello.ClusterId, hello.Node, hello.Incarnation, received.Process);
             if (!IdentityRule.NeedsLeaderOf(own, other))
             {
                 return other;

@@ -144,17 +144,17 @@ internal static class IdentityRule
     /// <summary>Returns the addresses that a running node asks in one round.</summary>
     /// <param name="refusals">The contacts that handshakes have produced since the previous round.</param>
     public static IEnumerable<Contact> ContactsOf(
-        OwnIdentity own, ServerOptions options, MemberNote note, IReadOnlyList<Contact> refusals)
+        OwnIdentity own, ServerOptions options, MemberMetadata metadata, IReadOnlyList<Contact> refusals)
     {
         // A copy at an address of its own has nothing to do with its source.
-        var former = note.FormerMembers ?? [];
+        var former = metadata.FormerMembers ?? [];
         var isInPlace = former.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, own.Address));
         var absent = options.InitialCluster.Where(one => IsAbsent(one.PeerUrl))
             .Select(one => new ServerMember(
                 one.Name, ServerIdentity.NodeId(options.InitialClusterToken, one.Name), one.PeerUrl))
             .Concat(former.Where(one => isInPlace && IsAbsent(one.PeerUrl)));
         var peers = refusals.Any(refusal => refusal.Claim is not null)
-            ? own.Members.Where(member => member.Node != note.Node)
+            ? own.Members.Where(member => member.Node != metadata.Node)
             : [];
         return refusals.Concat(Contact.Of(ContactReason.Member, peers))
             .Concat(Contact.Of(ContactReason.Expected, absent));

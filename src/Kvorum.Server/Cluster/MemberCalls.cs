@@ -20,7 +20,8 @@ internal sealed class MemberCalls : DelegatingHandler
             var node = NodeOf(host);
             return PeerHttp.ConnectAsync(
                 peerUrlOf(node) ?? throw new PeerHttpException("its peer URL is not known yet"), tls.Peers,
-                heard => heard.Hello.Node == node && heard.Hello.ClusterId == directory.Status.ClusterId, cancel);
+                received => received.Hello.Node == node && received.Hello.ClusterId == directory.Status.ClusterId,
+                cancel);
         }));
     }
 

@@ -13,7 +13,7 @@ internal static class MemberClient
         AllowAutoRedirect = false,
         UseProxy = false,
         UseCookies = false,
-        SslOptions = TlsClient.OptionsFor(tls.Questions),
+        SslOptions = TlsClient.OptionsFor(tls.MemberRequests),
         ConnectCallback = ConnectAsync,
     };
 
@@ -23,7 +23,7 @@ internal static class MemberClient
         var http = new HttpClient(handler)
         {
             Timeout = ServerLimits.JoinAttemptTimeout,
-            MaxResponseContentBufferSize = ServerLimits.JoinAnswerBytesMax,
+            MaxResponseContentBufferSize = ServerLimits.JoinResponseBytesMax,
         };
         if (login?.JoinPassword is { } password)
         {
@@ -54,14 +54,15 @@ internal static class MemberClient
     };
 
     /// <summary>Returns the detail text of an error response, or else its HTTP status.</summary>
-    public static string DetailOf(string answer, int status) => FieldOf(answer, "detail") ?? $"HTTP status {status}";
+    public static string DetailOf(string responseText, int status) =>
+        FieldOf(responseText, "detail") ?? $"HTTP status {status}";
 
     /// <summary>A member of the problem details in a response; null if it has none.</summary>
-    public static string? FieldOf(string answer, string name)
+    public static string? FieldOf(string responseText, string name)
     {
         try
         {
-            using var document = JsonDocument.Parse(answer);
+            using var document = JsonDocument.Parse(responseText);
             return document.RootElement.TryGetProperty(name, out var field) ? field.GetString() : null;
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)

@@ -14,7 +14,7 @@ namespace Kvorum.Server;
 internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer, ILogger logger)
 {
     private readonly Uri _own = MemberUrl.OwnPeerUrl(context.Options);
-    private readonly RepeatedReason _failures = new(context.Time);
+    private readonly LogThrottle _failures = new(context.Time);
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -52,7 +52,7 @@ internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer
             // this id.
             using var http = context.NewMemberClient();
             var members = await http.GetStringAsync(new Uri($"{clientUrl}/v1/members"), stop).ConfigureAwait(false);
-            var known = JoinQuestion.Read(members, context.Options.Name, _own);
+            var known = JoinClient.Read(members, context.Options.Name, _own);
             if (known.ClusterId != status.ClusterId)
             {
                 return $"{clientUrl} belongs to another cluster";

@@ -54,7 +54,7 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
         }
 
         string? Command(params string[] words) =>
-            isForRoot ? $"kvorum {string.Join(' ', words.Select(TypedText.ShellWord))}" : null;
+            isForRoot ? $"kvorum {string.Join(' ', words.Select(UserInputText.ShellWord))}" : null;
     }
 
     private static JsonObject Document(NodeReport node, object status, params (string Name, string? Text)[] commands)
@@ -68,11 +68,11 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var looks = await new FindingsWatch(context, ownReport).LookAtAllAsync(withSyncs: false, http.RequestAborted)
+        var probes = await new FindingsMonitor(context, ownReport).ProbeAllAsync(withSyncs: false, http.RequestAborted)
             .ConfigureAwait(false);
-        var isForRoot = ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None;
+        var isForRoot = ClientRequest.Of(http).Caller.Check(new AccessRequirement(Access.Root)) is Refusal.None;
         var keyPath = context.Options.ArchiveKeyPath is { } path ? Path.GetFullPath(path) : null;
-        var document = Of([.. looks.Select(look => look.Report)], keyPath, isForRoot);
+        var document = Of([.. probes.Select(probe => probe.Report)], keyPath, isForRoot);
         document["time"] = context.Time.GetUtcNow();
         await JsonResponse.SendAsync(http, document).ConfigureAwait(false);
     }

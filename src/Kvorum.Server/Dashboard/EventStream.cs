@@ -42,7 +42,7 @@ internal static class EventStream
                 quiet = events.Count > 0 ? TimeSpan.Zero : quiet + DashboardLimits.FlushInterval;
                 if (quiet > DashboardLimits.QuietMax)
                 {
-                    events = [EventText.Alive];
+                    events = [EventText.KeepAlive];
                     quiet = TimeSpan.Zero;
                 }
 

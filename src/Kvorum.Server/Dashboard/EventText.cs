@@ -7,7 +7,7 @@ namespace Kvorum.Server.Dashboard;
 internal static class EventText
 {
     /// <summary>A keep-alive: an empty comment, which clients ignore.</summary>
-    public static readonly byte[] Alive = ":\n\n"u8.ToArray();
+    public static readonly byte[] KeepAlive = ":\n\n"u8.ToArray();
 
     /// <summary>The separator that ends an event.</summary>
     public static ReadOnlySpan<byte> End => "\n\n"u8;

@@ -24,7 +24,8 @@ internal static class KeyRedaction
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
     /// <param name="events">Whole events, as JSON lines or server-sent events.</param>
-    public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, Caller caller, ServerContext context)
+    public static ReadOnlyMemory<byte> Apply(
+        ReadOnlyMemory<byte> events, RequestAuthorizer caller, ServerContext context)
     {
         // Without a user, either authentication is off, the caller is a member, or its credentials were revoked.
         var seesAll = caller.User?.IsRoot ?? caller.MayRead([0], [0]);

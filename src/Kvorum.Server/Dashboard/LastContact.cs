@@ -12,12 +12,12 @@ internal sealed class LastContact(string name)
     /// </summary>
     private const long DetectionMillisecondsMax = 2 * PeerLimits.UnacknowledgedMillisecondsMax;
 
-    private long _heardAt;
+    private long _receivedAt;
     private long _disconnectedAt;
 
     /// <summary>The time of the last contact; null if no member has recorded it.</summary>
     public DateTimeOffset? Time =>
-        (_disconnectedAt - _heardAt > DetectionMillisecondsMax ? _disconnectedAt : _heardAt) is > 0 and var time
+        (_disconnectedAt - _receivedAt > DetectionMillisecondsMax ? _disconnectedAt : _receivedAt) is > 0 and var time
             ? DateTimeOffset.FromUnixTimeMilliseconds(time)
             : null;
 
@@ -56,19 +56,19 @@ internal sealed class LastContact(string name)
         }
     }
 
-    private void Add(JsonElement note)
+    private void Add(JsonElement historyEvent)
     {
-        var time = (long)note.GetProperty("t"u8).GetDouble();
-        if (note.GetProperty("event"u8).ValueEquals(PeerContacts.Regained))
+        var time = (long)historyEvent.GetProperty("t"u8).GetDouble();
+        if (historyEvent.GetProperty("event"u8).ValueEquals(PeerContacts.Regained))
         {
-            _heardAt = 0;
+            _receivedAt = 0;
             _disconnectedAt = 0;
         }
-        else if (note.TryGetProperty("silent"u8, out var silent))
+        else if (historyEvent.TryGetProperty("silent"u8, out var silent))
         {
-            _heardAt = Math.Max(_heardAt, time - (long)silent.GetDouble());
+            _receivedAt = Math.Max(_receivedAt, time - (long)silent.GetDouble());
         }
-        else if (note.TryGetProperty("disconnected"u8, out _))
+        else if (historyEvent.TryGetProperty("disconnected"u8, out _))
         {
             _disconnectedAt = time;
         }

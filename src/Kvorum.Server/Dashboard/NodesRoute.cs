@@ -10,15 +10,15 @@ namespace Kvorum.Server.Dashboard;
 internal sealed class NodesRoute(ServerContext context, Func<NodeReport> ownReport)
 {
     private readonly Lock _lock = new();
-    private Task<NodeLook[]>? _collection;
+    private Task<NodeProbeResult[]>? _collection;
 
     public RestRoute[] Routes() => [new(Verbs.Read, "/v1/nodes", Access.Status, GetAsync)];
 
     private async Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var looks = await CollectAsync().WaitAsync(http.RequestAborted).ConfigureAwait(false);
-        var nodes = looks.Select(look => look.Report).Where(report => report.Problem is null);
+        var probes = await CollectAsync().WaitAsync(http.RequestAborted).ConfigureAwait(false);
+        var nodes = probes.Select(probe => probe.Report).Where(report => report.Problem is null);
         await JsonResponse.SendAsync(http, new NodesResponse([.. nodes])).ConfigureAwait(false);
     }
 
@@ -26,13 +26,13 @@ internal sealed class NodesRoute(ServerContext context, Func<NodeReport> ownRepo
     /// Fetches the members' status. Concurrent requests share one fetch, so clients cannot exhaust the peers'
     /// connections.
     /// </summary>
-    private Task<NodeLook[]> CollectAsync()
+    private Task<NodeProbeResult[]> CollectAsync()
     {
         lock (_lock)
         {
             return _collection is { IsCompleted: false } running
                 ? running
-                : _collection = new FindingsWatch(context, ownReport).LookAtAllAsync(withSyncs: false, default);
+                : _collection = new FindingsMonitor(context, ownReport).ProbeAllAsync(withSyncs: false, default);
         }
     }
 }

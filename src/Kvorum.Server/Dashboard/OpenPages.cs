@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Tracks the dashboard pages that are open on this node. They share one <see cref="ClusterWatch"/>, which runs while
+/// Tracks the dashboard pages that are open on this node. They share one <see cref="ClusterMonitor"/>, which runs while
 /// any page is open. One per server; thread-safe.
 /// </summary>
 internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownReport)
@@ -12,7 +12,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, Backlog> _backlogs = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, byte[]> _latest = new(StringComparer.Ordinal);
-    private ClusterWatch? _watch;
+    private ClusterMonitor? _watch;
 
     /// <summary>Copy-on-write, because a page may be removed during a broadcast.</summary>
     private Page[] _pages = [];
@@ -50,7 +50,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     /// <summary>Sends a node's events to all pages, and keeps them for pages opened later.</summary>
     /// <param name="watch">The sender, which is ignored if it has been stopped.</param>
     /// <param name="events">Complete server-sent events.</param>
-    public void Add(ClusterWatch watch, string node, byte[] events)
+    public void Add(ClusterMonitor watch, string node, byte[] events)
     {
         lock (_lock)
         {
@@ -73,7 +73,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     /// Sends an event to all pages. Pages opened later receive only the latest event of each subject.
     /// </summary>
     /// <param name="subject">Identifies the earlier event that this one replaces.</param>
-    public void Replace(ClusterWatch watch, string subject, byte[] @event)
+    public void Replace(ClusterMonitor watch, string subject, byte[] @event)
     {
         lock (_lock)
         {
@@ -88,7 +88,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     }
 
     /// <summary>Discards a node's stored events, so that pages opened later do not receive them.</summary>
-    public void Forget(ClusterWatch watch, string node, string subject)
+    public void Forget(ClusterMonitor watch, string node, string subject)
     {
         lock (_lock)
         {
@@ -115,12 +115,12 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
             page.Begin(_backlogs.Values.SelectMany(backlog => backlog.Events));
             page.Begin(_latest.Values);
             _pages = [.. _pages, page];
-            _watch ??= ClusterWatch.Start(context, this, new FindingsWatch(context, ownReport));
+            _watch ??= ClusterMonitor.Start(context, this, new FindingsMonitor(context, ownReport));
         }
     }
 
     /// <returns>The cluster monitor to dispose if this was the last page; otherwise null.</returns>
-    private ClusterWatch? Leave(Page page)
+    private ClusterMonitor? Leave(Page page)
     {
         lock (_lock)
         {

@@ -91,11 +91,11 @@ internal sealed class RecordedLines(IAsyncEnumerable<ReadOnlyMemory<byte>> block
 
     private static async Task<int> TryReadAsync(Stream stream, Memory<byte> to, CancellationToken cancel)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        patience.CancelAfter(DashboardLimits.SilenceMax);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        timeout.CancelAfter(DashboardLimits.SilenceMax);
         try
         {
-            return await stream.ReadAsync(to, patience.Token).ConfigureAwait(false);
+            return await stream.ReadAsync(to, timeout.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is OperationCanceledException or IOException or HttpRequestException)
         {

@@ -131,17 +131,17 @@ internal sealed class RecordingFile(ServerContext context, bool isHistory)
     /// <returns>Null if the node does not respond.</returns>
     private async Task<Source?> TryAskAsync(HttpClient client, string name, string url, CancellationToken cancel)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        patience.CancelAfter(DashboardLimits.SilenceMax);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        timeout.CancelAfter(DashboardLimits.SilenceMax);
         HttpResponseMessage? response = null;
         try
         {
             response = await client.GetAsync(
                 new Uri($"{url}/dashboard/{(isHistory ? "history" : "recording")}?ownOnly=true"),
-                HttpCompletionOption.ResponseHeadersRead, patience.Token).ConfigureAwait(false);
+                HttpCompletionOption.ResponseHeadersRead, timeout.Token).ConfigureAwait(false);
             response.EnsureSuccessStatusCode();
             var body = await response.Content.ReadAsStreamAsync(cancel).ConfigureAwait(false);
-            await SkipHeaderAsync(body, patience.Token).ConfigureAwait(false);
+            await SkipHeaderAsync(body, timeout.Token).ConfigureAwait(false);
             return new Source(name, RecordedLines.OfAsync(body, cancel), response);
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)

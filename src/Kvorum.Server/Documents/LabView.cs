@@ -24,7 +24,7 @@ internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, st
 
 /// <param name="Text">A description without a subject, such as "cuts n1 → n2".</param>
 /// <param name="Until">When the fault expires; null if it lasts until it is ended.</param>
-/// <param name="Ended">Whether the fault has ended. Set only in a <see cref="LabBook"/>.</param>
+/// <param name="Ended">Whether the fault has ended. Set only in a <see cref="LabState"/>.</param>
 internal sealed record LabFault(
     string Id, string Kind, IReadOnlyList<string> From, IReadOnlyList<string> To, IReadOnlyList<string> Nodes,
     [property: JsonIgnore(Condition = WhenWritingNull)] IReadOnlyList<IReadOnlyList<string>>? Groups = null,
@@ -41,7 +41,7 @@ internal sealed record LabAddition(string Node);
 
 /// <summary>A node's state and all faults that it knows, for another node.</summary>
 /// <param name="Now">The sender's current time, to which the faults' expiry times refer.</param>
-internal sealed record LabBook(
+internal sealed record LabState(
     string Name, int Pid, bool Running, [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Now,
     IReadOnlyList<LabFault> Faults);
 

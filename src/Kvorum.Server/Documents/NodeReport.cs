@@ -214,7 +214,7 @@ internal sealed record NodeReport
             : Mirror with { Problem = Escaped(Mirror.Problem), EvictionPolicy = Escaped(Mirror.EvictionPolicy) },
     };
 
-    private static string? Escaped(string? text) => text is null ? null : TypedText.Escape(text);
+    private static string? Escaped(string? text) => text is null ? null : UserInputText.Escape(text);
 
     private bool IsOwn(Finding problem) => problem.Severity is not Severity.Advice && problem.Nodes.All(Name.Equals);
 }

@@ -29,6 +29,6 @@ internal sealed class EmbeddedLoggers(ILoggerFactory inner) : ILoggerFactory
             Func<TState, Exception?, string> formatter) =>
             inner.Log(
                 logLevel, eventId, state, exception,
-                (told, error) => OptionNames.InProperties(formatter(told, error)));
+                (logged, error) => OptionNames.InProperties(formatter(logged, error)));
     }
 }

@@ -86,7 +86,7 @@ internal sealed class EmbeddedOptions(IHostEnvironment environment) : IValidateO
     private static Uri WithScheme(Uri url, KvorumOptions options)
     {
         var usesTls = options.ClientTls.CertificatePath is not null;
-        var text = TypedText.WithScheme(TypedText.Clean(url.OriginalString), usesTls);
+        var text = UserInputText.WithScheme(UserInputText.Clean(url.OriginalString), usesTls);
         return Uri.TryCreate(text, UriKind.Absolute, out var whole) ? whole : url;
     }
 

@@ -137,9 +137,9 @@ internal sealed class AuthService(EtcdNode node)
     {
         await call.Caller.CatchUpAuthAsync().ConfigureAwait(false);
         var state = call.Caller.Auth;
-        await call.Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await call.Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         var rule = call.Caller.User is { } user && isOwn(user) ? Access.User : Access.Root;
-        await call.Caller.RequireAsync(new Need(rule)).ConfigureAwait(false);
+        await call.Caller.RequireAsync(new AccessRequirement(rule)).ConfigureAwait(false);
         return state;
     }
 

@@ -45,7 +45,7 @@ internal sealed class ClusterService(EtcdNode node)
         }
 
         // The name stays empty until the new node starts and publishes it.
-        var added = new MemberAddress(MemberDirectory.DrawNodeId(), "", url, []);
+        var added = new MemberAddress(MemberDirectory.NewRandomNodeId(), "", url, []);
         var change = new MemberChange(MemberChangeKind.Add, added.Node, added, StaysLearner: request.IsLearner);
         await ChangeAsync(change, EtcdErrors.QuorumInDanger(), call).ConfigureAwait(false);
         var response = new V3.MemberAddResponse

@@ -15,7 +15,7 @@ internal sealed class ElectionService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Campaign", V3.CampaignRequest.Parser, CampaignAsync, mayLast: true),
+        GrpcMethod.Unary(Name, "Campaign", V3.CampaignRequest.Parser, CampaignAsync, isLongRunning: true),
         GrpcMethod.Unary(Name, "Proclaim", V3.ProclaimRequest.Parser, ProclaimAsync),
         GrpcMethod.Unary(Name, "Leader", V3.LeaderRequest.Parser, LeaderAsync),
         GrpcMethod.Stream<V3.LeaderRequest, V3.LeaderResponse>(
@@ -28,17 +28,17 @@ internal sealed class ElectionService(EtcdNode node)
         using var guard = node.GuardLeaderIfAsked(call);
         using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
-        var place = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call).ConfigureAwait(false);
-        var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
+        var ownRow = await LockQueue.EnterAsync(name, request.Lease, request.Value.Memory, call).ConfigureAwait(false);
+        var revision = await LockQueue.WaitAsync(name, ownRow, call).ConfigureAwait(false);
         return new V3.CampaignResponse
         {
             Header = node.Header(revision),
             Leader = new V3.LeaderKey
             {
                 Name = request.Name,
-                Key = UnsafeByteOperations.UnsafeWrap(place.Key),
-                Rev = place.CreateRevision,
-                Lease = place.Lease,
+                Key = UnsafeByteOperations.UnsafeWrap(ownRow.Key),
+                Rev = ownRow.CreateRevision,
+                Lease = ownRow.Lease,
             },
         };
     }
@@ -97,7 +97,7 @@ internal sealed class ElectionService(EtcdNode node)
 
         while (true)
         {
-            var (key, revision) = await TellLeaderAsync(responses, name, call).ConfigureAwait(false);
+            var (key, revision) = await SendLeaderAsync(responses, name, call).ConfigureAwait(false);
             if (key is null)
             {
                 var queue = LockQueue.Prefix(name.Memory);
@@ -112,7 +112,7 @@ internal sealed class ElectionService(EtcdNode node)
     }
 
     /// <returns>The leader's key, null without a leader. Its value is not kept while the observer waits.</returns>
-    private async Task<(byte[]? Key, long Revision)> TellLeaderAsync(
+    private async Task<(byte[]? Key, long Revision)> SendLeaderAsync(
         MessageWriter<V3.LeaderResponse> responses, ByteString name, GrpcCall call)
     {
         var found = await call.ReadAsync(First(name), Consistency.Linearizable).ConfigureAwait(false);
@@ -121,7 +121,7 @@ internal sealed class ElectionService(EtcdNode node)
             return (null, found.Revision);
         }
 
-        await TellAsync(responses, leader, found.Revision, call).ConfigureAwait(false);
+        await SendAsync(responses, leader, found.Revision, call).ConfigureAwait(false);
         return (leader.Key, found.Revision);
     }
 
@@ -133,14 +133,14 @@ internal sealed class ElectionService(EtcdNode node)
         while (true)
         {
             var events = await changes.NextAsync(call.Cancel).ConfigureAwait(false);
-            foreach (var happened in events)
+            foreach (var change in events)
             {
-                if (happened.IsDelete)
+                if (change.IsDelete)
                 {
                     return;
                 }
 
-                await TellAsync(responses, happened.Row, happened.Revision, call).ConfigureAwait(false);
+                await SendAsync(responses, change.Row, change.Revision, call).ConfigureAwait(false);
             }
 
             if (events.Count == 0)
@@ -150,7 +150,7 @@ internal sealed class ElectionService(EtcdNode node)
         }
     }
 
-    private async Task TellAsync(
+    private async Task SendAsync(
         MessageWriter<V3.LeaderResponse> responses, KeyValue row, long revision, GrpcCall call)
     {
         responses.Add(new V3.LeaderResponse { Header = node.Header(revision), Kv = EtcdMapping.ToPb(row) });

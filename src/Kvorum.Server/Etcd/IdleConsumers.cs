@@ -19,7 +19,7 @@ internal sealed class IdleConsumers(ServerContext context)
     /// <summary>A queue with a longer name gets an ordinary watch, whose keys the memory budget counts.</summary>
     public const int NameBytesMax = 512;
 
-    /// <summary>The interval between calls of <see cref="ConsumerLine{T}.WakeMore"/>.</summary>
+    /// <summary>The interval between calls of <see cref="ConsumerWaitQueue{T}.WakeMore"/>.</summary>
     private static readonly TimeSpan WakeInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
@@ -68,7 +68,7 @@ internal sealed class IdleConsumers(ServerContext context)
     private sealed class SharedWatch(QueueKeys keys, long fromRevision, TimeProvider time, Action<SharedWatch> onClosed)
     {
         private readonly Lock _lock = new();
-        private readonly ConsumerLine<Consumer> _line = new(fromRevision, static consumer => consumer.Wake());
+        private readonly ConsumerWaitQueue<Consumer> _waiters = new(fromRevision, static consumer => consumer.Wake());
         private Watcher? _watcher;
         private ITimer? _timer;
         private bool _isClosed;
@@ -87,8 +87,8 @@ internal sealed class IdleConsumers(ServerContext context)
                 _watcher ??= call.Watch(
                     new WatchOptions(keys.Watched.From.Memory, keys.Watched.End.Memory, fromRevision),
                     ready => ThreadPool.UnsafeQueueUserWorkItem(_ => Run(() => Take(ready)), state: null));
-                var place = _line.Join(consumer, from);
-                return () => Run(() => _line.Leave(place));
+                var position = _waiters.Join(consumer, from);
+                return () => Run(() => _waiters.Leave(position));
             }
         }
 
@@ -101,7 +101,7 @@ internal sealed class IdleConsumers(ServerContext context)
                 return;
             }
 
-            _line.Apply(keys.ChangesOf(events.Select(one => (new Bytes(one.Row.Key), one.Revision, one.IsDelete))));
+            _waiters.Apply(keys.ChangesOf(events.Select(one => (new Bytes(one.Row.Key), one.Revision, one.IsDelete))));
         }
 
         private void Run(Action step)
@@ -123,13 +123,13 @@ internal sealed class IdleConsumers(ServerContext context)
                     Close(consumer => consumer.Work.TryComplete(failure));
                 }
 
-                if (_line.Waiting.Count == 0)
+                if (_waiters.Waiting.Count == 0)
                 {
                     Close(static _ => { });
                 }
-                else if (_line.HasFreeItems && !_isClosed)
+                else if (_waiters.HasFreeItems && !_isClosed)
                 {
-                    _timer ??= time.CreateTimer(_ => Run(_line.WakeMore), state: null, WakeInterval, WakeInterval);
+                    _timer ??= time.CreateTimer(_ => Run(_waiters.WakeMore), state: null, WakeInterval, WakeInterval);
                 }
                 else
                 {
@@ -139,10 +139,10 @@ internal sealed class IdleConsumers(ServerContext context)
             }
         }
 
-        private void Close(Action<Consumer> tell)
+        private void Close(Action<Consumer> notify)
         {
             _isClosed = true;
-            _line.Waiting.ToList().ForEach(tell);
+            _waiters.Waiting.ToList().ForEach(notify);
             _timer?.Dispose();
             _watcher?.Dispose();
             onClosed(this);

@@ -10,13 +10,13 @@ internal sealed class KeyChanges : IDisposable
     private readonly List<KeyEvent> _events = [];
     private readonly Watcher _watcher;
     private readonly ClientRequest _call;
-    private readonly Need _need;
+    private readonly AccessRequirement _need;
     private readonly IDisposable _authChanges;
 
     public KeyChanges(ClientRequest call, WatchOptions options)
     {
         _call = call;
-        _need = Need.Read(options.Key, options.RangeEnd);
+        _need = AccessRequirement.Read(options.Key, options.RangeEnd);
         _watcher = call.Watch(options, _ => _ready.Release());
         _authChanges = call.Caller.OnAuthChanged(() => _ready.Release());
     }

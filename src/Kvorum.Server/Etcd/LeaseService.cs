@@ -13,7 +13,7 @@ internal sealed class LeaseService(EtcdNode node)
     private const string Name = "etcdserverpb.Lease";
 
     /// <summary>The maximum number of retries when a random lease id is already in use.</summary>
-    private const int DrawsMax = 8;
+    private const int IdRetriesMax = 8;
 
     public IEnumerable<GrpcMethod> Methods()
     {
@@ -34,11 +34,11 @@ internal sealed class LeaseService(EtcdNode node)
         }
 
         var ttl = Math.Max(request.TTL, call.TtlSecondsMin);
-        for (var draw = 0; ; draw++)
+        for (var attempt = 0; ; attempt++)
         {
-            var id = request.ID != 0 ? request.ID : DrawId();
+            var id = request.ID != 0 ? request.ID : NewRandomId();
             var result = await call.ProposeAsync(new LeaseGrant(id, ttl)).ConfigureAwait(false);
-            if (result.Status is CommandStatus.LeaseExists && request.ID == 0 && draw < DrawsMax)
+            if (result.Status is CommandStatus.LeaseExists && request.ID == 0 && attempt < IdRetriesMax)
             {
                 continue;
             }
@@ -109,7 +109,7 @@ internal sealed class LeaseService(EtcdNode node)
     private static long ListBytes(GrpcCall call, int budgetDivisor) => call.Memory.Budget.BytesMax / budgetDivisor;
 
     /// <summary>Returns a cryptographically random, positive 63-bit lease id.</summary>
-    public static long DrawId()
+    public static long NewRandomId()
     {
         Span<byte> bytes = stackalloc byte[8];
         RandomNumberGenerator.Fill(bytes);

@@ -44,7 +44,7 @@ internal static class LockQueue
     /// Waits until the caller's key is first in the queue. A cancelled or unauthorized caller leaves the queue.
     /// </summary>
     /// <returns>The revision at which the key was found to be first.</returns>
-    public static async Task<long> WaitAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
+    public static async Task<long> WaitAsync(ReadOnlyMemory<byte> name, KeyValue ownRow, GrpcCall call)
     {
         try
         {
@@ -53,7 +53,7 @@ internal static class LockQueue
                 var before = await call.ReadStepAsync(
                     Prefix(name) with
                     {
-                        CreateRevisionMax = place.CreateRevision - 1,
+                        CreateRevisionMax = ownRow.CreateRevision - 1,
                         SortOrder = SortOrder.Descend,
                         SortTarget = SortTarget.CreateRevision,
                         Limit = 1,
@@ -62,7 +62,7 @@ internal static class LockQueue
                     Consistency.Linearizable).ConfigureAwait(false);
                 if (before.Rows.Count == 0)
                 {
-                    return await RequirePlaceAsync(place, call).ConfigureAwait(false);
+                    return await EnsureStillQueuedAsync(ownRow, call).ConfigureAwait(false);
                 }
 
                 await WaitForDeleteAsync(before.Rows[0].Key, before.Revision + 1, call).ConfigureAwait(false);
@@ -70,7 +70,7 @@ internal static class LockQueue
         }
         catch (Exception e) when (e is OperationCanceledException or CallerRefusedException)
         {
-            await LeaveAsync(name, place, call).ConfigureAwait(false);
+            await LeaveAsync(name, ownRow, call).ConfigureAwait(false);
             throw;
         }
     }
@@ -87,7 +87,7 @@ internal static class LockQueue
 
     private static async Task<long> GrantAsync(GrpcCall call)
     {
-        var id = LeaseService.DrawId();
+        var id = LeaseService.NewRandomId();
         var granted = await call.ProposeAsync(new LeaseGrant(id, OwnLeaseSeconds)).ConfigureAwait(false);
         EtcdErrors.Check(granted.Status);
         return id;
@@ -96,12 +96,12 @@ internal static class LockQueue
     /// <summary>
     /// Checks that the caller's key still exists, because its lease may have expired during the wait.
     /// </summary>
-    private static async Task<long> RequirePlaceAsync(KeyValue place, GrpcCall call)
+    private static async Task<long> EnsureStillQueuedAsync(KeyValue ownRow, GrpcCall call)
     {
-        var query = new RangeQuery(place.Key, default) { KeysOnly = true };
+        var query = new RangeQuery(ownRow.Key, default) { KeysOnly = true };
         var found = await call.ReadStepAsync(query, Consistency.Linearizable)
             .ConfigureAwait(false);
-        return found.Rows.Count > 0 && found.Rows[0].CreateRevision == place.CreateRevision
+        return found.Rows.Count > 0 && found.Rows[0].CreateRevision == ownRow.CreateRevision
             ? found.Revision
             : throw EtcdErrors.Unknown("mutex: session is expired");
     }
@@ -110,20 +110,20 @@ internal static class LockQueue
     /// Deletes the caller's key unless it was written again since. If an earlier call created the key and it is first
     /// in the queue, it also stays, because that call may hold the lock.
     /// </summary>
-    private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue place, GrpcCall call)
+    private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue ownRow, GrpcCall call)
     {
         var queue = Prefix(name);
-        var isUnchanged = new Compare(place.Key, CompareTarget.ModRevision, CompareOperator.Equal)
+        var isUnchanged = new Compare(ownRow.Key, CompareTarget.ModRevision, CompareOperator.Equal)
         {
-            Number = place.ModRevision,
+            Number = ownRow.ModRevision,
         };
         var isFirst = new Compare(queue.Key, CompareTarget.CreateRevision, CompareOperator.Greater)
         {
             RangeEnd = queue.RangeEnd,
-            Number = place.CreateRevision - 1,
+            Number = ownRow.CreateRevision - 1,
         };
-        var delete = new TxnOperation { DeleteRange = new DeleteRange(place.Key, default) };
-        var leave = place.Version == 1 ? delete : new TxnOperation { Txn = new Txn([isFirst], [], [delete]) };
+        var delete = new TxnOperation { DeleteRange = new DeleteRange(ownRow.Key, default) };
+        var leave = ownRow.Version == 1 ? delete : new TxnOperation { Txn = new Txn([isFirst], [], [delete]) };
         try
         {
             await call.CleanUpAsync(new Txn([isUnchanged], [leave], [])).ConfigureAwait(false);

@@ -12,7 +12,7 @@ internal sealed class LockService(EtcdNode node)
 
     public IEnumerable<GrpcMethod> Methods() =>
     [
-        GrpcMethod.Unary(Name, "Lock", V3.LockRequest.Parser, LockAsync, mayLast: true),
+        GrpcMethod.Unary(Name, "Lock", V3.LockRequest.Parser, LockAsync, isLongRunning: true),
         GrpcMethod.Unary(Name, "Unlock", V3.UnlockRequest.Parser, UnlockAsync),
     ];
 
@@ -21,12 +21,12 @@ internal sealed class LockService(EtcdNode node)
         using var guard = node.GuardLeaderIfAsked(call);
         using var impairment = node.GuardAgainstImpairment(call);
         var name = request.Name.Memory;
-        var place = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
-        var revision = await LockQueue.WaitAsync(name, place, call).ConfigureAwait(false);
+        var ownRow = await LockQueue.EnterAsync(name, request.Lease, default, call).ConfigureAwait(false);
+        var revision = await LockQueue.WaitAsync(name, ownRow, call).ConfigureAwait(false);
         return new V3.LockResponse
         {
             Header = node.Header(revision),
-            Key = UnsafeByteOperations.UnsafeWrap(place.Key),
+            Key = UnsafeByteOperations.UnsafeWrap(ownRow.Key),
         };
     }
 

@@ -77,7 +77,7 @@ internal sealed class RangeSender(
         for (var cursor = reader.Start; !cursor.IsDone;)
         {
             reader.LimitHold();
-            await call.Caller.RequireAsync(Need.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
+            await call.Caller.RequireAsync(AccessRequirement.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
 
             // Each chunk is written in one step, so a slow client blocks us between messages, where an error status can
             // still be sent.

@@ -28,14 +28,14 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     /// <summary>The revision up to which all events have been sent.</summary>
     public long Revision { get; set; }
 
-    public long ToldAt { get; set; }
+    public long ReportedAt { get; set; }
 
     /// <summary>The revision after which its client would resume.</summary>
-    public long ToldRevision { get; set; } =
+    public long ReportedRevision { get; set; } =
         create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
 
     /// <summary>Stops waiting in <see cref="IdleConsumers"/>; null for an ordinary watcher.</summary>
-    public Action? LeaveLine { get; set; }
+    public Action? StopWaiting { get; set; }
 
     /// <param name="isSilent">Whether to filter out all events.</param>
     public static WatchOptions OptionsOf(V3.WatchCreateRequest create, ReadOnlyMemory<byte> key, bool isSilent) =>
@@ -47,7 +47,7 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public void Close()
     {
-        LeaveLine?.Invoke();
+        StopWaiting?.Invoke();
         Watcher.Dispose();
     }
 

@@ -22,8 +22,8 @@ internal sealed class WatchStream : IDisposable
 
     private const int TicksPerInterval = 10;
 
-    private static readonly object TickMark = new();
-    private static readonly object AuthMark = new();
+    private static readonly object TickSignal = new();
+    private static readonly object AuthSignal = new();
 
     private readonly EtcdNode _node;
     private readonly WatchWriter _responses;
@@ -36,7 +36,7 @@ internal sealed class WatchStream : IDisposable
         Channel.CreateUnbounded<object>(new UnboundedChannelOptions { SingleReader = true });
 
     /// <summary>Limits the number of queued requests.</summary>
-    private readonly SemaphoreSlim _room = new(WatchStreamLimits.AnswersMax);
+    private readonly SemaphoreSlim _requestSlots = new(WatchStreamLimits.QueuedRequestsMax);
 
     private readonly Dictionary<long, StreamWatcher> _watchers = [];
 
@@ -65,12 +65,12 @@ internal sealed class WatchStream : IDisposable
     /// The lowest revision that the stream's progress may report. Clients apply it to every watcher, so it must not be
     /// below a revision that any watcher has received.
     /// </summary>
-    private long _toldRevision;
+    private long _reportedRevision;
 
     private ITimer? _ticker;
     private ITimer? _progressRetry;
     private TimeSpan _progressDelay;
-    private volatile bool _isAuthMarkQueued;
+    private volatile bool _isAuthSignalQueued;
     private ulong _checkedAuthRevision;
 
     public WatchStream(EtcdNode node, WatchWriter responses, GrpcCall call)
@@ -97,9 +97,9 @@ internal sealed class WatchStream : IDisposable
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {
             // Report progress before shutdown, because other nodes may compact before the client reconnects.
-            using var patience = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
+            using var timeout = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
             NotifyProgress(_node.Revision);
-            await FlushAsync(patience.Token).ConfigureAwait(false);
+            await FlushAsync(timeout.Token).ConfigureAwait(false);
             throw;
         }
         finally
@@ -114,7 +114,7 @@ internal sealed class WatchStream : IDisposable
     {
         if (Volatile.Read(ref _ticker) is not null)
         {
-            _work.Writer.TryWrite(TickMark);
+            _work.Writer.TryWrite(TickSignal);
         }
     }
 
@@ -141,14 +141,14 @@ internal sealed class WatchStream : IDisposable
             while (await QueueRequestAsync(requests, cancel).ConfigureAwait(false) is { } bytes)
             {
                 // The next read releases this request's memory, so after a large request, wait for an empty queue.
-                var places = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.AnswersMax : 1;
+                var slots = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.QueuedRequestsMax : 1;
                 using var deadline = _call.Memory.BeginReceiving();
-                for (var i = 0; i < places; i++)
+                for (var i = 0; i < slots; i++)
                 {
-                    await _room.WaitAsync(cancel).ConfigureAwait(false);
+                    await _requestSlots.WaitAsync(cancel).ConfigureAwait(false);
                 }
 
-                _room.Release(places);
+                _requestSlots.Release(slots);
             }
         }
         catch (Exception failure)
@@ -165,7 +165,7 @@ internal sealed class WatchStream : IDisposable
             return null;
         }
 
-        await _room.WaitAsync(cancel).ConfigureAwait(false);
+        await _requestSlots.WaitAsync(cancel).ConfigureAwait(false);
         _work.Writer.TryWrite(request);
         return request.CalculateSize();
     }
@@ -185,7 +185,7 @@ internal sealed class WatchStream : IDisposable
 
             if (_isProgressAsked && _lagging == 0)
             {
-                TellProgress();
+                RespondWithProgress();
             }
 
             await FlushAsync(cancel).ConfigureAwait(false);
@@ -218,11 +218,11 @@ internal sealed class WatchStream : IDisposable
                 End(consumer, Math.Max(1, _node.Revision), ReadQueueAgain);
                 break;
             case V3.WatchRequest request:
-                _room.Release();
+                _requestSlots.Release();
                 await HandleAsync(request).ConfigureAwait(false);
                 break;
-            case not null when item == AuthMark:
-                _isAuthMarkQueued = false;
+            case not null when item == AuthSignal:
+                _isAuthSignalQueued = false;
                 foreach (var open in _watchers.Values.ToArray())
                 {
                     _ = EndIfRefused(open);
@@ -247,7 +247,7 @@ internal sealed class WatchStream : IDisposable
                 break;
             case V3.WatchRequest.RequestUnionOneofCase.ProgressRequest:
                 // As in etcd, the response covers the writes that this node has already acknowledged.
-                _toldRevision = _isProgressAsked ? _toldRevision : Math.Max(_toldRevision, _node.Revision);
+                _reportedRevision = _isProgressAsked ? _reportedRevision : Math.Max(_reportedRevision, _node.Revision);
                 _isProgressAsked = true;
                 _progressDelay = WatchStreamLimits.ProgressDelayMin;
                 break;
@@ -260,7 +260,7 @@ internal sealed class WatchStream : IDisposable
     {
         var key = create.Key.IsEmpty ? new byte[] { 0 } : create.Key.Memory;
         var end = create.RangeEnd.Memory;
-        if ((await CheckCallerAsync(Need.Read(key, end)).ConfigureAwait(false) ?? Check(create, key)
+        if ((await CheckCallerAsync(AccessRequirement.Read(key, end)).ConfigureAwait(false) ?? Check(create, key)
             ?? await ReserveAsync(key.Length + end.Length).ConfigureAwait(false)) is { } reason)
         {
             Refuse(reason);
@@ -270,7 +270,7 @@ internal sealed class WatchStream : IDisposable
         var id = create.WatchId != 0 ? create.WatchId : NextId();
         var queue = _watchers.Count == 0 ? IdleConsumers.QueueOf(_call, key, end) : null;
         var watcher = _call.Watch(StreamWatcher.OptionsOf(create, key, isSilent: queue is not null), OnReady);
-        var made = new StreamWatcher(id, watcher, create) { ToldAt = _node.Context.Time.GetTimestamp() };
+        var made = new StreamWatcher(id, watcher, create) { ReportedAt = _node.Context.Time.GetTimestamp() };
         _watchers.Add(id, made);
         _lagging++;
         await _node.WaitForLeaderIfAskedAsync(_call).ConfigureAwait(false); // The watcher collects events meanwhile.
@@ -281,12 +281,12 @@ internal sealed class WatchStream : IDisposable
             Created = true,
         });
         watcher.Owner = made;
-        made.LeaveLine = queue is null ? null : _node.IdleConsumers.Join(_call, queue, made, _work.Writer);
+        made.StopWaiting = queue is null ? null : _node.IdleConsumers.Join(_call, queue, made, _work.Writer);
         _work.Writer.TryWrite(watcher);
         if (create.ProgressNotify && _ticker is null)
         {
             var period = _node.Context.Options.WatchProgressInterval / TicksPerInterval;
-            _ticker = _node.Context.Time.CreateTimer(_ => _work.Writer.TryWrite(TickMark), null, period, period);
+            _ticker = _node.Context.Time.CreateTimer(_ => _work.Writer.TryWrite(TickSignal), null, period, period);
         }
     }
 
@@ -315,11 +315,11 @@ internal sealed class WatchStream : IDisposable
     private bool IsTaken(long id) => _watchers.ContainsKey(id) || _ended.Contains(id);
 
     /// <returns>Null, or why the caller may not create this watcher now.</returns>
-    private async ValueTask<string?> CheckCallerAsync(Need need)
+    private async ValueTask<string?> CheckCallerAsync(AccessRequirement need)
     {
         await _call.Caller.CatchUpAfterStartAsync().ConfigureAwait(false);
         var refusal = await _call.Caller.CheckAsync(need).ConfigureAwait(false);
-        _call.FollowCaller();
+        _call.ChargeToCaller();
         var turn = _node.WaitForWatcherTurnAsync(_call);
         await PauseAsync(turn).ConfigureAwait(false);
         if (refusal is Refusal.None)
@@ -493,9 +493,9 @@ internal sealed class WatchStream : IDisposable
         }
 
         watcher.Revision = Math.Max(watcher.Revision, events[count - 1].Revision);
-        _toldRevision = Math.Max(_toldRevision, watcher.Revision);
-        watcher.ToldAt = _node.Context.Time.GetTimestamp();
-        watcher.ToldRevision = events[count - 1].Revision;
+        _reportedRevision = Math.Max(_reportedRevision, watcher.Revision);
+        watcher.ReportedAt = _node.Context.Time.GetTimestamp();
+        watcher.ReportedRevision = events[count - 1].Revision;
         _responses.AddPrepared(watcher);
         _servedWatchers++;
         return 0;
@@ -517,18 +517,19 @@ internal sealed class WatchStream : IDisposable
     private void OnAuthChanged()
     {
         var revision = _call.Caller.Auth is { IsEnabled: true } state ? state.Revision : 0;
-        if (!_isAuthMarkQueued
-            && (revision != _checkedAuthRevision || _call.Caller.Check(new Need(Access.User)) is not Refusal.None))
+        if (!_isAuthSignalQueued
+            && (revision != _checkedAuthRevision
+                || _call.Caller.Check(new AccessRequirement(Access.User)) is not Refusal.None))
         {
-            _isAuthMarkQueued = true;
+            _isAuthSignalQueued = true;
             _checkedAuthRevision = revision;
-            _work.Writer.TryWrite(AuthMark);
+            _work.Writer.TryWrite(AuthSignal);
         }
     }
 
     private bool EndIfRefused(StreamWatcher watcher)
     {
-        var need = Need.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
+        var need = AccessRequirement.Read(watcher.Watcher.Options.Key, watcher.Watcher.Options.RangeEnd);
         var refusal = _call.Caller.IsAuthKnown ? _call.Caller.Check(need) : throw new AuthUnknownException();
         if (refusal is Refusal.None)
         {
@@ -565,13 +566,13 @@ internal sealed class WatchStream : IDisposable
     /// Responds to a progress request with the revision that all watchers have reached. Called when none has pending
     /// events.
     /// </summary>
-    private void TellProgress()
+    private void RespondWithProgress()
     {
         var revision = _watchers.Count == 0 ? _node.Revision : long.MaxValue;
         foreach (var watcher in _watchers.Values)
         {
             var current = watcher.Watcher.CurrentRevision;
-            if (watcher.StartsAfter(current) || current < _toldRevision)
+            if (watcher.StartsAfter(current) || current < _reportedRevision)
             {
                 RetryProgress();
                 return;
@@ -592,7 +593,7 @@ internal sealed class WatchStream : IDisposable
     {
         _progressRetry?.Dispose();
         _progressRetry = _node.Context.Time.CreateTimer(
-            _ => _work.Writer.TryWrite(TickMark), null, _progressDelay, Timeout.InfiniteTimeSpan);
+            _ => _work.Writer.TryWrite(TickSignal), null, _progressDelay, Timeout.InfiniteTimeSpan);
         _progressDelay *= _progressDelay < WatchStreamLimits.ProgressDelayMax ? 2 : 1;
     }
 
@@ -607,14 +608,14 @@ internal sealed class WatchStream : IDisposable
         foreach (var watcher in _watchers.Values)
         {
             if (watcher.WantsProgress && watcher.IsCurrent
-                && (watcher.ToldRevision < revisionMin
-                    || time.GetElapsedTime(watcher.ToldAt) >= _node.Context.Options.WatchProgressInterval)
+                && (watcher.ReportedRevision < revisionMin
+                    || time.GetElapsedTime(watcher.ReportedAt) >= _node.Context.Options.WatchProgressInterval)
                 && !watcher.StartsAfter(watcher.Watcher.CurrentRevision))
             {
                 watcher.Revision = Math.Max(watcher.Revision, watcher.Watcher.CurrentRevision);
-                watcher.ToldAt = time.GetTimestamp();
-                watcher.ToldRevision = watcher.Revision;
-                _toldRevision = Math.Max(_toldRevision, watcher.Revision);
+                watcher.ReportedAt = time.GetTimestamp();
+                watcher.ReportedRevision = watcher.Revision;
+                _reportedRevision = Math.Max(_reportedRevision, watcher.Revision);
                 _responses.Add(new V3.WatchResponse { Header = _node.Header(watcher.Revision), WatchId = watcher.Id });
             }
         }

@@ -7,7 +7,7 @@ internal static class WatchStreamLimits
     public const int WatchersMax = 100_000;
 
     /// <summary>The maximum number of queued requests. Reading pauses when it is reached.</summary>
-    public const int AnswersMax = 8;
+    public const int QueuedRequestsMax = 8;
 
     /// <summary>A request larger than this is handled before the next one is read.</summary>
     public const int QueuedRequestBytesMax = 256;

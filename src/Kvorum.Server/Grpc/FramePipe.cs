@@ -103,10 +103,10 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
                 deadline?.Extend(rest.Length - received);
                 if (request is null)
                 {
-                    var isWhole = GrpcFraming.TryTake(ref rest, Call.Limits.MessageBytes, out var message);
-                    var length = isWhole ? message.Length : AnnouncedLength(rest);
+                    var isComplete = GrpcFraming.TryTake(ref rest, Call.Limits.MessageBytes, out var message);
+                    var length = isComplete ? message.Length : AnnouncedLength(rest);
                     await Call.Memory.ReserveBodyAsync(length, MemoryCosts.BodyCopies).ConfigureAwait(false);
-                    if (isWhole)
+                    if (isComplete)
                     {
                         Counters?.CountReceived(length);
                         request = Parse(parser, message);

@@ -72,7 +72,7 @@ internal sealed class GrpcHost
             LiftBodyLimits(http, method.IsStreaming, _context.Gate.Limits);
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(request), isJson: false,
-                method.MayLast
+                method.IsLongRunning
                     ? http.Features.Get<InProcessCaller>()?.Closing ?? _context.Lifetime.NodeStreamsEnd
                     : null,
                 _context, method.Use);

@@ -33,7 +33,7 @@ internal abstract class GrpcMethod(string service, string name)
     /// <summary>
     /// Whether a call may run longer than the request timeout. Such calls are ended when the server stops.
     /// </summary>
-    public virtual bool MayLast => IsStreaming;
+    public virtual bool IsLongRunning => IsStreaming;
 
     /// <summary>
     /// Whether calls get a span. Streams may never end, and health checks would flood the traces, so neither does.
@@ -41,15 +41,16 @@ internal abstract class GrpcMethod(string service, string name)
     public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
 
     /// <summary>The category of the memory budget that its calls use.</summary>
-    public MemoryUse Use => _protectedUse ?? (MayLast ? MemoryUse.Streams : MemoryUse.Requests);
+    public MemoryUse Use => _protectedUse ?? (IsLongRunning ? MemoryUse.Streams : MemoryUse.Requests);
 
     /// <summary>Creates a method with one request and one response.</summary>
     public static GrpcMethod Unary<TRequest, TResponse>(
         string service, string name, MessageParser<TRequest> parser,
-        Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool mayLast = false)
+        Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning = false)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        new UnaryMethod<TRequest, TResponse>(service, name, parser.WithDiscardUnknownFields(true), handle, mayLast);
+        new UnaryMethod<TRequest, TResponse>(
+            service, name, parser.WithDiscardUnknownFields(true), handle, isLongRunning);
 
     /// <summary>Creates a server-streaming or bidirectional method.</summary>
     public static GrpcMethod Stream<TRequest, TResponse>(
@@ -67,21 +68,21 @@ internal abstract class GrpcMethod(string service, string name)
 /// <summary>A method with one request and one response.</summary>
 internal sealed class UnaryMethod<TRequest, TResponse>(
     string service, string name, MessageParser<TRequest> parser,
-    Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool mayLast)
+    Func<TRequest, GrpcCall, ValueTask<TResponse>> handle, bool isLongRunning)
     : GrpcMethod(service, name)
     where TRequest : class, IMessage<TRequest>
     where TResponse : class, IMessage<TResponse>
 {
     public override bool IsStreaming => false;
 
-    public override bool MayLast => mayLast;
+    public override bool IsLongRunning => isLongRunning;
 
     public override string Kind => "unary";
 
     public override async Task RunAsync(HttpContext http, GrpcCall call, MessagePipe pipe)
     {
         var request = await pipe.ReadOnlyAsync(parser).ConfigureAwait(false);
-        if (mayLast)
+        if (isLongRunning)
         {
             call.Memory.KeepBody();
         }

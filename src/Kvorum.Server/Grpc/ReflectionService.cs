@@ -25,16 +25,16 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
 
     public IEnumerable<GrpcMethod> Methods() => Names.Select(name =>
         GrpcMethod.Stream<ServerReflectionRequest, ServerReflectionResponse>(
-            name, "ServerReflectionInfo", ServerReflectionRequest.Parser, AnswerAsync));
+            name, "ServerReflectionInfo", ServerReflectionRequest.Parser, RespondAsync));
 
-    private async Task AnswerAsync(
+    private async Task RespondAsync(
         MessageReader<ServerReflectionRequest> requests, MessageWriter<ServerReflectionResponse> responses,
         GrpcCall call)
     {
         while (await requests.ReadAsync(call.Cancel).ConfigureAwait(false) is { } request)
         {
             var response = request.CalculateSize() <= GrpcLimits.ReflectionBytesMax
-                ? Answer(request)
+                ? ResponseTo(request)
                 : throw Etcd.EtcdErrors.RequestTooLarge();
             response.ValidHost = request.Host;
             response.OriginalRequest = request;
@@ -43,7 +43,7 @@ internal sealed class ReflectionService(IReadOnlyCollection<string> services)
         }
     }
 
-    private ServerReflectionResponse Answer(ServerReflectionRequest request)
+    private ServerReflectionResponse ResponseTo(ServerReflectionRequest request)
     {
         switch (request.MessageRequestCase)
         {

@@ -22,11 +22,11 @@ internal static class ArchiveFindings
 
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        var findings = checkup.Answered.SelectMany(node => node.Now.Archive is { } archive
+        var findings = checkup.Responding.SelectMany(node => node.Now.Archive is { } archive
             ? Of(node.Name, archive).Select(finding => finding with { Nodes = [node.Name] })
             : []);
-        string[] without = [.. checkup.Answered.Where(node => node.Now.Archive is null).Select(node => node.Name)];
-        return without.Length == 0 || checkup.Answered.All(node => node.Now.Archive is null)
+        string[] without = [.. checkup.Responding.Where(node => node.Now.Archive is null).Select(node => node.Name)];
+        return without.Length == 0 || checkup.Responding.All(node => node.Now.Archive is null)
             ? findings
             : findings.Append(new Finding(
                 Severity.Weak, "archive-partial",

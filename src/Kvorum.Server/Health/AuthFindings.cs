@@ -33,7 +33,7 @@ internal static class AuthFindings
     /// </summary>
     private static IEnumerable<Finding> LaxerChecks(Checkup checkup)
     {
-        NodeReport[] nodes = [.. checkup.Answered.Select(node => node.Now).Where(node => node.TlsChecks is not null)];
+        NodeReport[] nodes = [.. checkup.Responding.Select(node => node.Now).Where(node => node.TlsChecks is not null)];
         foreach (var flag in nodes.SelectMany(node => node.TlsChecks?.Keys ?? []).Distinct())
         {
             var strictest = nodes.OrderByDescending(Count).First();
@@ -56,7 +56,7 @@ internal static class AuthFindings
 
     private static IEnumerable<Finding> Bypasses(Checkup checkup) =>
         from finding in Known
-        let names = checkup.Answered.Where(node => node.Now.AuthWarnings?.Contains(finding.Code) == true)
+        let names = checkup.Responding.Where(node => node.Now.AuthWarnings?.Contains(finding.Code) == true)
             .Select(node => node.Name).ToArray()
         where names.Length > 0
         select finding with

@@ -6,7 +6,7 @@ internal static class BackupFindings
     /// <summary>Extra time allowed for writing a backup, which may take longer than a short interval.</summary>
     private const long GraceSeconds = 60;
 
-    public static IEnumerable<Finding> Of(Checkup checkup) => checkup.Answered.Select(Of).OfType<Finding>();
+    public static IEnumerable<Finding> Of(Checkup checkup) => checkup.Responding.Select(Of).OfType<Finding>();
 
     private static Finding? Of(NodeCheckup node) => node.Now.Backup switch
     {

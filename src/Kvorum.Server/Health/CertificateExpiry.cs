@@ -17,7 +17,7 @@ internal static class CertificateExpiry
 
     public static IEnumerable<Finding> Of(LiveCredentials port, string node, DateTimeOffset now)
     {
-        var credentials = port.Now;
+        var credentials = port.Current;
         var flags = port.Flags;
         var replace = port.Files.IsSelfSigned
             ? "Restart the node, which then creates a new one."

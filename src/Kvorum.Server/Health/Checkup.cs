@@ -3,19 +3,19 @@ namespace Kvorum.Server.Doctor;
 /// <summary>The result of probing one node.</summary>
 /// <param name="Syncs">The node's log sync times; null if unavailable.</param>
 /// <param name="NotReady">The node's failing readiness checks; null if none fails.</param>
-internal sealed record NodeLook(NodeReport Report, SyncTimes? Syncs, string? NotReady)
+internal sealed record NodeProbeResult(NodeReport Report, SyncTimes? Syncs, string? NotReady)
 {
     /// <summary>Extracts the failed checks from a <c>/readyz?verbose</c> response; null if there are none.</summary>
-    public static string? FailedChecks(string answer)
+    public static string? FailedChecks(string response)
     {
         const string Failed = "[-]";
-        var failed = answer.Split('\n').Where(line => line.StartsWith(Failed, StringComparison.Ordinal))
+        var failed = response.Split('\n').Where(line => line.StartsWith(Failed, StringComparison.Ordinal))
             .Select(line => line[Failed.Length..]);
         return string.Join("; ", failed) is { Length: > 0 } text ? text : null;
     }
 
     /// <summary>Whether both results are from the same node.</summary>
-    public bool IsSame(NodeLook other) => Report.NodeId.Length > 0
+    public bool IsSame(NodeProbeResult other) => Report.NodeId.Length > 0
         ? Report.NodeId == other.Report.NodeId
         : Report.Endpoint == other.Report.Endpoint;
 }
@@ -35,7 +35,7 @@ internal sealed record NodeCheckup(NodeReport? Before, NodeReport Now)
 
     public string Name => Now.Title;
 
-    public bool HasAnswered => Now.Problem is null;
+    public bool HasResponded => Now.Problem is null;
 
     /// <summary>
     /// Whether a condition holds now and in the first probe, if that succeeded. This filters out transient states.
@@ -53,15 +53,16 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
     /// Pairs the results of two probes by node, so that trends and persistent states can be detected.
     /// </summary>
     public static Checkup Of(
-        IReadOnlyList<NodeLook> before, IReadOnlyList<NodeLook> now, MembersReport? membership, double seconds) =>
-        new([.. now.Select(look => Join(before.FirstOrDefault(look.IsSame), look))], membership, seconds);
+        IReadOnlyList<NodeProbeResult> before, IReadOnlyList<NodeProbeResult> now, MembersReport? membership,
+        double seconds) =>
+        new([.. now.Select(probe => Join(before.FirstOrDefault(probe.IsSame), probe))], membership, seconds);
 
-    public IEnumerable<NodeCheckup> Answered => Nodes.Where(node => node.HasAnswered);
+    public IEnumerable<NodeCheckup> Responding => Nodes.Where(node => node.HasResponded);
 
     /// <summary>Whether no node that responds has ever had a leader, as in a new or restored cluster.</summary>
-    public bool IsForming => Answered.All(node => node.Now is { Leader: null, LastLogTerm: 0 });
+    public bool IsForming => Responding.All(node => node.Now is { Leader: null, LastLogTerm: 0 });
 
-    public ulong CommitIndex => Answered.Select(node => node.Now.CommitIndex).DefaultIfEmpty().Max();
+    public ulong CommitIndex => Responding.Select(node => node.Now.CommitIndex).DefaultIfEmpty().Max();
 
     /// <summary>Returns a node's entry in the membership; null if it has none.</summary>
     public MemberReport? MemberOf(NodeCheckup node) =>
@@ -70,10 +71,10 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
     /// <summary>
     /// Whether a responding node is connected to this one, which shows that it runs even if we cannot reach it.
     /// </summary>
-    public bool IsHeard(NodeCheckup node) =>
-        Answered.Any(other => other != node && other.Now.Connected.GetValueOrDefault(node.Now.Name));
+    public bool IsConnectedToOthers(NodeCheckup node) =>
+        Responding.Any(other => other != node && other.Now.Connected.GetValueOrDefault(node.Now.Name));
 
-    private static NodeCheckup Join(NodeLook? before, NodeLook now) => new(before?.Report, now.Report)
+    private static NodeCheckup Join(NodeProbeResult? before, NodeProbeResult now) => new(before?.Report, now.Report)
     {
         AllSyncs = now.Syncs,
         RecentSyncs = before?.Syncs is { } then ? now.Syncs?.Since(then) : null,

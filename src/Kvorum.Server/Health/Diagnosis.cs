@@ -5,15 +5,15 @@ internal static class Diagnosis
 {
     /// <summary>Describes a cluster without findings. During an election, some nodes know no leader.</summary>
     public static string Summary(Checkup checkup) =>
-        checkup.Answered.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null) is { } leader
+        checkup.Responding.Select(node => node.Now.Leader).FirstOrDefault(name => name is not null) is { } leader
             ? $"Nothing is wrong: {leader} is the leader; "
-                + $"{string.Join(", ", checkup.Answered.Select(node => node.Name))} responded."
+                + $"{string.Join(", ", checkup.Responding.Select(node => node.Name))} responded."
             : "A leader is being elected. Nothing else is wrong.";
 
     /// <summary>The worst first; empty when nothing is wrong.</summary>
     public static IReadOnlyList<Finding> Of(Checkup checkup)
     {
-        if (!checkup.Answered.Any())
+        if (!checkup.Responding.Any())
         {
             return
             [
@@ -27,7 +27,7 @@ internal static class Diagnosis
             ];
         }
 
-        var clusters = checkup.Answered.GroupBy(node => node.Now.ClusterId).ToArray();
+        var clusters = checkup.Responding.GroupBy(node => node.Now.ClusterId).ToArray();
         if (clusters.Length > 1)
         {
             var groups = clusters.Select(
@@ -45,11 +45,11 @@ internal static class Diagnosis
             ];
         }
 
-        var before = checkup.Answered.Select(node => node.Before).OfType<NodeReport>();
-        if (LeaderFindings.TwoLeaders(before, checkup.Answered.Select(node => node.Now)) is { } split)
+        var before = checkup.Responding.Select(node => node.Before).OfType<NodeReport>();
+        if (LeaderFindings.TwoLeaders(before, checkup.Responding.Select(node => node.Now)) is { } split)
         {
             // The other rules assume one membership and one log.
-            return Merge([split], checkup.Answered.Select(node => node.Now));
+            return Merge([split], checkup.Responding.Select(node => node.Now));
         }
 
         Finding[] observed =
@@ -65,7 +65,7 @@ internal static class Diagnosis
                 .Concat(AuthFindings.Of(checkup))
                 .Concat(SettingFindings.Of(checkup)),
         ];
-        return Merge(observed, checkup.Answered.Select(node => node.Now));
+        return Merge(observed, checkup.Responding.Select(node => node.Now));
     }
 
     /// <summary>The rules that need no other node.</summary>

@@ -14,7 +14,7 @@ internal static class DiskFindings
 
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        var alarms = checkup.Answered.SelectMany(node => node.Now.Alarms).ToHashSet();
+        var alarms = checkup.Responding.SelectMany(node => node.Now.Alarms).ToHashSet();
         if (alarms.Contains("CORRUPT"))
         {
             yield return new Finding(
@@ -35,7 +35,7 @@ internal static class DiskFindings
                     + "stays, run 'kvorum alarm disarm'.");
         }
 
-        foreach (var node in checkup.Answered.Where(node => node.Now.State != "Stopped"))
+        foreach (var node in checkup.Responding.Where(node => node.Now.State != "Stopped"))
         {
             Finding?[] found =
             [
@@ -43,7 +43,7 @@ internal static class DiskFindings
                     node, Severity.Advice, "quota-filling", "quota", node.Now.SelfCheck?.Quota,
                     "If the growth is intended, raise --quota-backend-bytes and the memory limit, or use --engine "
                         + "rocksdb. Otherwise find the writer and delete its keys."),
-                Room(node) ?? Filling(
+                DiskSpaceFinding(node) ?? Filling(
                     node, Severity.Advice, "disk-filling", "disk", node.Now.SelfCheck?.Disk,
                     "Free or add space on that file system."),
                 Syncs(checkup, node),
@@ -56,7 +56,7 @@ internal static class DiskFindings
     }
 
     /// <summary>Describes the earliest quota and disk forecasts, if they are too distant to be findings.</summary>
-    public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Answered
+    public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Responding
         .SelectMany(node => new[] { ("quota", node.Now.SelfCheck?.Quota), ("disk", node.Now.SelfCheck?.Disk) }
             .Where(one => one.Item2 is not null).Select(one => (Kind: one.Item1, Forecast: one.Item2!, node.Name)))
         .OrderBy(one => one.Forecast.FullInSeconds).DistinctBy(one => one.Kind).Where(one => !one.Forecast.IsDue)
@@ -86,7 +86,7 @@ internal static class DiskFindings
     /// Checks the free disk space. Without space for another log segment, a node accepts no entries. A snapshot needs
     /// about the store's size, because the previous one is kept until the new one is complete.
     /// </summary>
-    private static Finding? Room(NodeCheckup node) => node.Now.DiskFreeBytes switch
+    private static Finding? DiskSpaceFinding(NodeCheckup node) => node.Now.DiskFreeBytes switch
     {
         { } free when free < node.Now.SegmentBytes => new Finding(
             Severity.Broken, "disk-full",

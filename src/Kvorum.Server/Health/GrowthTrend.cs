@@ -14,11 +14,11 @@ internal sealed class GrowthTrend
     private readonly Window[] _windows = [new(15), new(15 * 60), new(6 * 3600)];
 
     /// <param name="second">The sample's time, in seconds of a monotonic clock.</param>
-    /// <param name="room">The bytes that remain.</param>
+    /// <param name="remaining">The bytes that remain.</param>
     /// <returns>The earliest forecast that is due, else that of the longest window with growth.</returns>
-    public Forecast? Add(long second, long used, long room)
+    public Forecast? Add(long second, long used, long remaining)
     {
-        Forecast[] forecasts = [.. _windows.Select(window => window.Add(second, used, room)).OfType<Forecast>()];
+        Forecast[] forecasts = [.. _windows.Select(window => window.Add(second, used, remaining)).OfType<Forecast>()];
         return forecasts.Where(forecast => forecast.IsDue).MinBy(forecast => forecast.FullInSeconds)
             ?? forecasts.LastOrDefault();
     }
@@ -31,7 +31,7 @@ internal sealed class GrowthTrend
         private readonly List<long> _lows = [];
         private long _period;
 
-        public Forecast? Add(long second, long used, long room)
+        public Forecast? Add(long second, long used, long remaining)
         {
             var period = second / periodSeconds;
             if (period > _period + 1)
@@ -49,7 +49,7 @@ internal sealed class GrowthTrend
             _lows[^1] = Math.Min(_lows[^1], used);
             var rise = _lows.Count > Periods + 1 ? Enumerable.Range(0, Periods).Min(i => _lows[i + 1] - _lows[i]) : 0;
             return rise > 0
-                ? new Forecast((long)((double)Math.Max(0, room) / rise * periodSeconds), Periods * periodSeconds)
+                ? new Forecast((long)((double)Math.Max(0, remaining) / rise * periodSeconds), Periods * periodSeconds)
                 : null;
         }
     }

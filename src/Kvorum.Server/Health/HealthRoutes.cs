@@ -24,7 +24,7 @@ internal static class HealthRoutes
                 [Readiness.DataCorruption, Readiness.SerializableRead, Readiness.LinearizableRead]),
             new FixedRoute(
                 $"/readyz/{Readiness.NonLearner}",
-                request => AnswerAsync(request, Readiness.NonLearner, [readiness.Voting()])),
+                request => RespondAsync(request, Readiness.NonLearner, [readiness.Voting()])),
         ];
     }
 
@@ -36,7 +36,7 @@ internal static class HealthRoutes
         {
             var excluded = request.Request.Query["exclude"];
             var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
-            await AnswerAsync(request, name, [.. checks.Where(check => !excluded.Contains(check.Name))])
+            await RespondAsync(request, name, [.. checks.Where(check => !excluded.Contains(check.Name))])
                 .ConfigureAwait(false);
         });
         foreach (var one in alone)
@@ -47,7 +47,7 @@ internal static class HealthRoutes
 
                 // A stopped node fails before it reaches the requested check, so report the checks that ran.
                 var found = Array.FindAll(checks, check => check.Name == one);
-                await AnswerAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
+                await RespondAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
             });
         }
     }
@@ -73,12 +73,12 @@ internal static class HealthRoutes
         await WriteAsync(request, failures.Length == 0, "application/json", body).ConfigureAwait(false);
     }
 
-    private static Task AnswerAsync(HttpContext request, string name, HealthCheck[] checks)
+    private static Task RespondAsync(HttpContext request, string name, HealthCheck[] checks)
     {
-        var isWell = checks.All(check => check.Holds);
-        if (isWell && !request.Request.Query.ContainsKey("verbose"))
+        var isHealthy = checks.All(check => check.Holds);
+        if (isHealthy && !request.Request.Query.ContainsKey("verbose"))
         {
-            return WriteAsync(request, isWell, "text/plain; charset=utf-8", "ok\n");
+            return WriteAsync(request, isHealthy, "text/plain; charset=utf-8", "ok\n");
         }
 
         var text = new StringBuilder();
@@ -88,15 +88,15 @@ internal static class HealthRoutes
                 .Append(check.Failure is { } failure ? $" failed: {failure}" : " ok").Append('\n');
         }
 
-        text.Append(name).Append(isWell ? " check passed\n" : " check failed\n");
-        return WriteAsync(request, isWell, "text/plain; charset=utf-8", text.ToString());
+        text.Append(name).Append(isHealthy ? " check passed\n" : " check failed\n");
+        return WriteAsync(request, isHealthy, "text/plain; charset=utf-8", text.ToString());
     }
 
-    private static async Task WriteAsync(HttpContext request, bool isWell, string contentType, string body)
+    private static async Task WriteAsync(HttpContext request, bool isHealthy, string contentType, string body)
     {
         var bytes = Encoding.UTF8.GetBytes(body);
         var response = request.Response;
-        response.StatusCode = isWell ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        response.StatusCode = isHealthy ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         response.ContentType = contentType;
         response.ContentLength = bytes.Length;
         response.Headers.CacheControl = "no-store";

@@ -7,7 +7,7 @@ internal static class HistoryFindings
 
     private static IEnumerable<Finding> Differing(Checkup checkup)
     {
-        var names = checkup.Answered.Where(node => node.Now.ClusterVersion >= Kv.ClusterVersion.Unattended)
+        var names = checkup.Responding.Where(node => node.Now.ClusterVersion >= Kv.ClusterVersion.Unattended)
             .ToLookup(node => node.Now.TrimsHistory, node => node.Name);
         if (names.Count == 2)
         {
@@ -24,7 +24,7 @@ internal static class HistoryFindings
 
     private static IEnumerable<Finding> Filling(Checkup checkup)
     {
-        var nodes = checkup.Answered.Where(node => IsFilling(node.Now)).ToArray();
+        var nodes = checkup.Responding.Where(node => IsFilling(node.Now)).ToArray();
         if (nodes.MinBy(node => node.Now.StoreBytesMax - node.Now.StoreBytes) is not { Now: var now } fullest)
         {
             yield break;

@@ -7,7 +7,7 @@ internal static class MirrorFindings
     public const long LagMin = 10_000;
 
     public static IEnumerable<Finding> Of(Checkup checkup) =>
-        checkup.Answered.SelectMany(node => Of(node).Select(finding => finding with { Nodes = [node.Name] }));
+        checkup.Responding.SelectMany(node => Of(node).Select(finding => finding with { Nodes = [node.Name] }));
 
     private static IEnumerable<Finding> Of(NodeCheckup node)
     {

@@ -11,7 +11,7 @@ internal static class NodeFindings
 
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        foreach (var node in checkup.Answered)
+        foreach (var node in checkup.Responding)
         {
             if (node.Now.State == "Stopped")
             {
@@ -78,7 +78,7 @@ internal static class NodeFindings
     }
 
     /// <summary>Finds nodes with different state hashes at the same log index, which lag cannot explain.</summary>
-    private static IEnumerable<Finding> States(Checkup checkup) => checkup.Answered
+    private static IEnumerable<Finding> States(Checkup checkup) => checkup.Responding
         .Where(node => node.Now.StateHash.Length > 0 && node.Now.State != "Stopped")
         .GroupBy(node => node.Now.StateHashIndex)
         .Where(group => group.Select(node => node.Now.StateHash).Distinct().Count() > 1)

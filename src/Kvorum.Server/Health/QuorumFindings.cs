@@ -5,12 +5,12 @@ internal static class QuorumFindings
 {
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        NodeCheckup[] silent = [.. checkup.Nodes.Where(node => !node.HasAnswered)];
+        NodeCheckup[] silent = [.. checkup.Nodes.Where(node => !node.HasResponded)];
 
         // A hung process keeps its connections, so without a leader a connection does not prove that a node works.
-        var isLed = checkup.Answered.Any(node => node.Now.Leader is not null);
-        NodeCheckup[] down = [.. silent.Where(node => !isLed || !checkup.IsHeard(node))];
-        NodeCheckup[] voteless = [.. checkup.Answered.Where(node => IsVoter(checkup, node) && !CanVote(node))];
+        var isLed = checkup.Responding.Any(node => node.Now.Leader is not null);
+        NodeCheckup[] down = [.. silent.Where(node => !isLed || !checkup.IsConnectedToOthers(node))];
+        NodeCheckup[] voteless = [.. checkup.Responding.Where(node => IsVoter(checkup, node) && !CanVote(node))];
         var voters = checkup.Membership?.Voters.Count() ?? 0;
         var quorum = checkup.Membership?.Quorum ?? 0;
         NodeCheckup[] missing = [.. down.Where(node => IsVoter(checkup, node)), .. voteless];
@@ -43,7 +43,7 @@ internal static class QuorumFindings
             yield return relayed;
         }
 
-        if (hasQuorum && checkup.Answered.All(node => node.IsLasting(report => report.Leader is null)))
+        if (hasQuorum && checkup.Responding.All(node => node.IsLasting(report => report.Leader is null)))
         {
             yield return new Finding(
                 Severity.Broken, Finding.NoLeader,
@@ -53,9 +53,9 @@ internal static class QuorumFindings
                     + "have connected.");
         }
 
-        if (Deaf(checkup) is { } deaf)
+        if (Leaderless(checkup) is { } leaderless)
         {
-            yield return deaf;
+            yield return leaderless;
         }
 
         foreach (var finding in Links(checkup))
@@ -71,13 +71,13 @@ internal static class QuorumFindings
 
     private static Finding NoQuorum(Checkup checkup, NodeCheckup[] missing, int voters, int quorum)
     {
-        var list = missing.Select(node => node.HasAnswered
+        var list = missing.Select(node => node.HasResponded
             ? $"{node.Name} is running but cannot vote ({node.Now.NoVoteReason ?? "see its log"})"
             : $"{Where(node)} does not respond ({node.Now.Problem})");
         var able = voters - missing.Length;
-        var survivor = checkup.Answered.Where(node => IsVoter(checkup, node) && CanVote(node))
+        var survivor = checkup.Responding.Where(node => IsVoter(checkup, node) && CanVote(node))
             .MaxBy(node => (node.Now.LastLogTerm, node.Now.LastLogIndex))?.Now;
-        var effect = checkup.Answered.All(node => node.Now.IsOutdated || !CanVote(node))
+        var effect = checkup.Responding.All(node => node.Now.IsOutdated || !CanVote(node))
             ? "Writes and reads fail"
             : "Writes fail, and only local reads work";
         var step = StepToQuorum(checkup, missing, quorum - able);
@@ -97,8 +97,8 @@ internal static class QuorumFindings
     private static string? StepToQuorum(Checkup checkup, NodeCheckup[] missing, int needed)
     {
         string[] down =
-            [.. missing.Where(node => !node.HasAnswered || node.Now.State == "Stopped").Select(node => node.Name)];
-        if (checkup.IsForming && missing.Any(node => node is { HasAnswered: false, Now.Endpoint: null }))
+            [.. missing.Where(node => !node.HasResponded || node.Now.State == "Stopped").Select(node => node.Name)];
+        if (checkup.IsForming && missing.Any(node => node is { HasResponded: false, Now.Endpoint: null }))
         {
             return $"Start {string.Join(", ", down)}: a node with a new directory waits for all initial members. If "
                 + "they are running, the logs say why they cannot connect, such as a wrong certificate or peer URL.";
@@ -168,7 +168,7 @@ internal static class QuorumFindings
 
     private static Finding? Relayed(Checkup checkup)
     {
-        NodeCheckup[] nodes = [.. checkup.Answered.Where(node => node.Now.Via is not null)];
+        NodeCheckup[] nodes = [.. checkup.Responding.Where(node => node.Now.Via is not null)];
         return nodes is not [{ Now.Via: { } via }, ..] ? null : new Finding(
             Severity.Advice, "relayed",
             $"Running, but examined only through {via.Member}, without readiness, clock and sync times: "
@@ -183,22 +183,22 @@ internal static class QuorumFindings
     /// <summary>
     /// Finds voters that know no leader although there is one, as when connections stay open but drop messages.
     /// </summary>
-    private static Finding? Deaf(Checkup checkup)
+    private static Finding? Leaderless(Checkup checkup)
     {
-        string[] deaf =
+        string[] leaderless =
         [
-            .. checkup.Answered.Where(node => IsVoter(checkup, node) && CanVote(node)
+            .. checkup.Responding.Where(node => IsVoter(checkup, node) && CanVote(node)
                 && node.IsLasting(report => report.Leader is null)).Select(node => node.Name),
         ];
-        return deaf.Length > 0 && checkup.Answered.FirstOrDefault(node => node.Now.IsLeader) is { } leader
+        return leaderless.Length > 0 && checkup.Responding.FirstOrDefault(node => node.Now.IsLeader) is { } leader
             ? new Finding(
                 Severity.Weak, "no-leader-heard",
-                $"{string.Join(", ", deaf)}: no contact with the leader, {leader.Name}. Reads and writes sent there "
-                    + "are refused.",
+                $"{string.Join(", ", leaderless)}: no contact with the leader, {leader.Name}. Reads and writes sent "
+                    + "there are refused.",
                 "Something is dropping peer messages: check the network and its firewalls, or clear the lab's faults "
                     + "('kvorum lab heal').")
             {
-                Nodes = deaf,
+                Nodes = leaderless,
             }
             : null;
     }
@@ -206,20 +206,20 @@ internal static class QuorumFindings
     /// <summary>Finds pairs of running nodes that are not connected to each other.</summary>
     private static IEnumerable<Finding> Links(Checkup checkup)
     {
-        NodeCheckup[] answered = [.. checkup.Answered.OrderBy(node => node.Name, StringComparer.Ordinal)];
-        for (var i = 0; i < answered.Length; i++)
+        NodeCheckup[] responding = [.. checkup.Responding.OrderBy(node => node.Name, StringComparer.Ordinal)];
+        for (var i = 0; i < responding.Length; i++)
         {
-            foreach (var other in answered.Skip(i + 1))
+            foreach (var other in responding.Skip(i + 1))
             {
-                if (IsCutOff(answered[i], other.Name) || IsCutOff(other, answered[i].Name))
+                if (IsCutOff(responding[i], other.Name) || IsCutOff(other, responding[i].Name))
                 {
                     yield return new Finding(
                         Severity.Weak, "no-link",
-                        $"{answered[i].Name} and {other.Name} are running but not connected to each other.",
+                        $"{responding[i].Name} and {other.Name} are running but not connected to each other.",
                         "Check that each can reach the other's peer URL (see 'kvorum member list'), and check their "
                             + "logs for refused connections.")
                     {
-                        Nodes = [answered[i].Name, other.Name],
+                        Nodes = [responding[i].Name, other.Name],
                     };
                 }
             }

@@ -21,11 +21,11 @@ internal static class SettingFindings
     {
         // Use the stable leader's measurements. If latency keeps deposing leaders, fall back on former leaders' older
         // ones.
-        var leader = checkup.Answered.FirstOrDefault(
+        var leader = checkup.Responding.FirstOrDefault(
             node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
-        var timeoutMs = checkup.Answered.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)
+        var timeoutMs = checkup.Responding.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)
             .DefaultIfEmpty().Min();
-        var (from, to, roundTripMs) = (leader is null ? checkup.Answered : [leader])
+        var (from, to, roundTripMs) = (leader is null ? checkup.Responding : [leader])
             .SelectMany(node => node.Now.PeerRoundTripsMs.Select(peer => (node.Name, peer.Key, Ms: Math.Min(
                 peer.Value, leader?.Before?.PeerRoundTripsMs.GetValueOrDefault(peer.Key, peer.Value) ?? peer.Value))))
             .DefaultIfEmpty().MaxBy(link => link.Ms);
@@ -54,7 +54,7 @@ internal static class SettingFindings
 
     private static Finding? Clocks(Checkup checkup)
     {
-        var clocks = checkup.Answered
+        var clocks = checkup.Responding
             .Select(node => (node.Name, Report: Quicker(node)))
             .Where(node => node.Report.ClockOffset is not null)
             .Select(node => (node.Name, Offset: node.Report.ClockOffset ?? default, Error: node.Report.RoundTrip / 2))
@@ -88,7 +88,7 @@ internal static class SettingFindings
 
     private static Finding? Versions(Checkup checkup)
     {
-        var versions = checkup.Answered.Where(node => node.Now.Version.Length > 0)
+        var versions = checkup.Responding.Where(node => node.Now.Version.Length > 0)
             .GroupBy(node => node.Now.Version)
             .OrderBy(group => group.Key, StringComparer.Ordinal)
             .Select(group => $"{group.Key} on {string.Join(", ", group.Select(node => node.Name))}")

@@ -5,7 +5,7 @@ internal static class UpgradeFindings
 {
     public static IEnumerable<Finding> Of(Checkup checkup)
     {
-        NodeReport[] nodes = [.. checkup.Answered.Select(node => node.Now)];
+        NodeReport[] nodes = [.. checkup.Responding.Select(node => node.Now)];
         var version = nodes.Max(node => node.ClusterVersion);
         var required = nodes.Max(node => node.RequiredVersion);
         string[] old = [.. nodes.Where(node => node.SupportedVersion < required).Select(node => node.Title)];
@@ -25,7 +25,7 @@ internal static class UpgradeFindings
                 Severity.Advice, "upgrade-not-finalized", $"The upgrade is not finalized. {Summary(nodes)}",
                 "Once every member runs the new build, run 'kvorum upgrade finalize' to enable its features.");
         }
-        else if (version < required && checkup.Answered.Any(
+        else if (version < required && checkup.Responding.Any(
             node => node.IsLasting(report => report.IsLeader && report.ClusterVersion < report.RequiredVersion)))
         {
             yield return new Finding(

@@ -64,8 +64,8 @@ public sealed partial class KvorumServer
         try
         {
             var audit = AuditLog.Open(options.Auth, jobs, logger, time);
-            var note = await start.RunAsync(state, cancel).ConfigureAwait(false);
-            var server = await StartAsync(options, note, held, audit, tls, jobs, loggers, time, cancel)
+            var metadata = await start.RunAsync(state, cancel).ConfigureAwait(false);
+            var server = await StartAsync(options, metadata, held, audit, tls, jobs, loggers, time, cancel)
                 .ConfigureAwait(false);
             server._walLock = start.WalLock;
             return server;
@@ -79,33 +79,33 @@ public sealed partial class KvorumServer
     }
 
     private static async Task<KvorumServer> StartAsync(
-        ServerOptions options, MemberNote note, StartLock held, AuditLog? audit, ServerTls tls, JobRunner jobs,
+        ServerOptions options, MemberMetadata metadata, StartLock held, AuditLog? audit, ServerTls tls, JobRunner jobs,
         ILoggerFactory loggers, TimeProvider time, CancellationToken cancel)
     {
         var logger = loggers.CreateLogger<KvorumServer>();
         var recording = new Recording(options.Name, time);
         var lab = options.Lab is null ? null : new FaultLab(options, recording, jobs, logger, time);
-        var exchange = new IdentityExchange(options, note);
+        var exchange = new IdentityExchange(options, metadata);
         var host = new NodeHost(
-            options, () => OpenNode(options, note, held, tls, exchange, recording, lab, jobs, loggers, time))
+            options, () => OpenNode(options, metadata, held, tls, exchange, recording, lab, jobs, loggers, time))
         {
             Lab = lab,
         };
         await host.OpenFirstAsync(cancel).ConfigureAwait(false);
         (exchange.HasDialledAll, exchange.Status) = (() => host.Transport.HasDialledAll, () => host.Node.Status);
         _ = host.Node.WaitForAsync(exchange.Observe);
-        var context = NewContext(options, note, host, tls, recording, audit, jobs, loggers, time);
+        var context = NewContext(options, metadata, host, tls, recording, audit, jobs, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
         var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
         var archiver = Archiver.Of(context, () => host.Node, logger);
-        var watch = new MembershipWatch(
+        var watch = new MembershipMonitor(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time)
         {
             Tls = tls.Peers,
         };
         watch.Follow(host.Node);
         jobs.Start(Job.RemovalWatch, stop => watch.FollowAsync(exchange.Removal.Task, context.Gate, stop));
-        var identity = new IdentityWatch(context, note, exchange, tls.Peers, watch.End);
+        var identity = new IdentityMonitor(context, metadata, exchange, tls.Peers, watch.End);
         identity.Start(jobs);
         var sources = NewSources(options, host, tls, mirror, backups, archiver, identity);
         var selfCheck = new SelfCheck(context, sources, [tls.Clients, tls.Peers], logger);
@@ -116,7 +116,7 @@ public sealed partial class KvorumServer
         var server = new KvorumServer(host, context, sources, selfCheck, clients, watch, tls, loggers);
         try
         {
-            NodeStart.Complete(options, note, host.Node.Status.Members.Count, logger);
+            NodeStart.Complete(options, metadata, host.Node.Status.Members.Count, logger);
             host.MemberRoutes = new PeerPortRoutes(context, server.Routes, loggers).HandleAsync;
             host.AdmitsPeer = context.Connections.AdmitsPeer;
             await host.ListenAsync(cancel).ConfigureAwait(false);
@@ -139,12 +139,12 @@ public sealed partial class KvorumServer
     }
 
     private static ServerContext NewContext(
-        ServerOptions options, MemberNote note, NodeHost host, ServerTls tls, Recording recording, AuditLog? audit,
-        JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
+        ServerOptions options, MemberMetadata metadata, NodeHost host, ServerTls tls, Recording recording,
+        AuditLog? audit, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var gate = new RequestGate(
             host.Node, host.Node.Metrics, options, recording, audit, loggers.CreateLogger<RouteTable>(), time);
-        var members = new MemberDirectory(gate, options, note.Members, node => host.Transport.ClientUrlsOf(node));
+        var members = new MemberDirectory(gate, options, metadata.Members, node => host.Transport.ClientUrlsOf(node));
         return new ServerContext(options, gate, members, recording, NewMemberClient, jobs, time);
 
         HttpClient NewMemberClient() => MemberClient.Create(new MemberToken(() => gate.Auth, time)
@@ -155,7 +155,7 @@ public sealed partial class KvorumServer
 
     private static StatusSources NewSources(
         ServerOptions options, NodeHost host, ServerTls tls, RedisMirror? mirror, BackupSchedule? backups,
-        Archiver? archiver, IdentityWatch identity) =>
+        Archiver? archiver, IdentityMonitor identity) =>
         new(() => DataDisk.FreeBytes(options.DataPath))
         {
             SharesCaWithPeers = tls.SharesCa,
@@ -163,7 +163,7 @@ public sealed partial class KvorumServer
             BytesSent = () => host.Transport.BytesSent,
             OutgoingFramesDropped = () => host.Transport.FramesDropped,
             PeerTraffic = () => host.Transport.Traffic,
-            Mirror = mirror?.Board,
+            Mirror = mirror?.Publisher,
             Backup = () => backups?.Status(),
             Archive = () => archiver?.Status(),
             Splits = () => identity.Findings,
@@ -172,15 +172,15 @@ public sealed partial class KvorumServer
 
     /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
     private static NodeHost.Parts OpenNode(
-        ServerOptions options, MemberNote note, StartLock held, ServerTls tls, IdentityExchange exchange,
+        ServerOptions options, MemberMetadata metadata, StartLock held, ServerTls tls, IdentityExchange exchange,
         Recording recording, FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)
     {
         var transport = new PeerTransport(
             new PeerTransportOptions
             {
-                ClusterId = note.ClusterId,
-                Node = note.Node,
-                Peers = [.. note.Members.Where(member => member.Node != note.Node)],
+                ClusterId = metadata.ClusterId,
+                Node = metadata.Node,
+                Peers = [.. metadata.Members.Where(member => member.Node != metadata.Node)],
                 Configured = options.InitialCluster,
                 AdvertiseClientUrls = options.AdvertiseClientUrls,
                 Tls = tls.Peers,
@@ -189,14 +189,14 @@ public sealed partial class KvorumServer
             },
             loggers.CreateLogger<PeerTransport>(),
             time);
-        var settings = NodeSettings.Of(options, note) with
+        var settings = NodeSettings.Of(options, metadata) with
         {
             PeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options)),
             Recording = recording,
             Lab = lab?.Disk.Lab,
             TakeOverLock = held.HandOver,
         };
-        var node = KvorumNode.Open(settings, lab?.Around(transport) ?? transport, lab?.Clock ?? time, loggers);
+        var node = KvorumNode.Open(settings, lab?.Wrap(transport) ?? transport, lab?.Clock ?? time, loggers);
         return new(node, transport, Listeners.BuildPeers(options.ListenPeerUrls, transport, loggers));
     }
 
@@ -205,7 +205,7 @@ public sealed partial class KvorumServer
         var (jobs, gate) = (_context.Jobs, _context.Gate);
         var urlUpdate = new PeerUrlUpdate(_context, () => Transport.HasOldPeer(), _logger);
         jobs.KeepsFailing += StopIfUnsafe;
-        jobs.Start(Job.DashboardMetrics, new Figures(_context, Sources).RunAsync);
+        jobs.Start(Job.DashboardMetrics, new MetricsRecorder(_context, Sources).RunAsync);
         jobs.Start(Job.AuthMonitor, stop => gate.Monitor.RunAsync(jobs, stop));
         jobs.Start(Job.PeerUrlUpdate, urlUpdate.RunAsync);
         jobs.Start(Job.AuditFlush, gate.Audit is { } audit ? audit.RunAsync : null);

@@ -15,7 +15,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     private readonly NodeHost _host;
     private readonly ServerContext _context;
     private readonly WebApplication? _clients;
-    private readonly MembershipWatch _watch;
+    private readonly MembershipMonitor _watch;
     private readonly ServerTls _tls;
     private readonly ILogger _logger;
     private readonly Lock _stopLock = new();
@@ -24,7 +24,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
 
     private KvorumServer(
         NodeHost host, ServerContext context, StatusSources sources, SelfCheck selfCheck, WebApplication? clients,
-        MembershipWatch watch, ServerTls tls, ILoggerFactory loggers)
+        MembershipMonitor watch, ServerTls tls, ILoggerFactory loggers)
     {
         _host = host;
         _context = context;
@@ -72,7 +72,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// </summary>
     public Task<string> Removed => _watch.Removed;
 
-    /// <inheritdoc cref="MembershipWatch.IsPeerUrlPublished"/>
+    /// <inheritdoc cref="MembershipMonitor.IsPeerUrlPublished"/>
     internal bool IsPeerUrlPublished => _watch.IsPeerUrlPublished;
 
     /// <summary>Stops accepting requests, transfers leadership, and closes all ports and files.</summary>
@@ -105,9 +105,9 @@ public sealed partial class KvorumServer : IAsyncDisposable
     internal async Task<bool> IsObsoleteAsync(CancellationToken cancel)
     {
         var options = _context.Options;
-        return options.JoinsAutomatically && MemberNote.Load(options.DataPath) is { } note
+        return options.JoinsAutomatically && MemberMetadata.Load(options.DataPath) is { } metadata
             && await new AutoJoin(options, _tls, _logger, _context.Time)
-                .IsObsoleteAsync(note, () => Node.Status, cancel).ConfigureAwait(false);
+                .IsObsoleteAsync(metadata, () => Node.Status, cancel).ConfigureAwait(false);
     }
 
     /// <summary>Returns the given client listen URLs with the actual port in place of port 0.</summary>
@@ -139,7 +139,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
     {
         if (_host.Lab is not { } lab || await lab.Node.LeaveAsync().ConfigureAwait(false))
         {
-            await _host.CloseAsync(ServerLimits.HandOverTimeout).ConfigureAwait(false);
+            await _host.CloseAsync(ServerLimits.LeadershipTransferTimeout).ConfigureAwait(false);
         }
     }
 

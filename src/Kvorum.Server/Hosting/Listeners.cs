@@ -38,7 +38,7 @@ internal static class Listeners
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
             new GatedTransport(services.GetRequiredService<SocketTransportFactory>()) { Admits = budget.AdmitsClient });
         var refusals = new RefusalLog(loggers.CreateLogger<RefusalLog>(), TimeProvider.System);
-        var places = AddPlaces(builder);
+        var bindings = AddBindings(builder);
         var tls = new TlsListener(
             TlsPort.Clients, credentials, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
         builder.WebHost.ConfigureKestrel(kestrel =>
@@ -46,11 +46,11 @@ internal static class Listeners
             ConfigureForClients(kestrel, budget);
             Configure(kestrel.Limits.Http2, port);
             kestrel.ConfigureEndpointDefaults(listen => listen.Protocols = HttpProtocols.Http1AndHttp2);
-            places.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
+            bindings.Listen(kestrel, [.. urls, .. port.HttpUrls, .. port.MetricsUrls], (listen, url) =>
             {
                 if (PortFilter.Of(url, port) is { } filter)
                 {
-                    listen.Use(filter.Mark);
+                    listen.Use(filter.Attach);
                 }
 
                 listen.Use(SocketUrl.IsSecure(url)
@@ -95,7 +95,7 @@ internal static class Listeners
     public static WebApplication BuildPeers(IReadOnlyList<Uri> urls, PeerTransport transport, ILoggerFactory loggers)
     {
         var builder = EmptyBuilder(loggers);
-        var places = AddPlaces(builder);
+        var bindings = AddBindings(builder);
         var tls = new TlsListener(
             TlsPort.Peers, transport.Options.Tls, loggers.CreateLogger<TlsListener>(), TimeProvider.System);
         builder.Services.RemoveAll<IConnectionListenerFactory>();
@@ -104,7 +104,7 @@ internal static class Listeners
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Limits.MaxConcurrentConnections = PeerLimits.ConnectionsMax;
-            places.Listen(kestrel, urls, (listen, url) =>
+            bindings.Listen(kestrel, urls, (listen, url) =>
             {
                 if (SocketUrl.IsSecure(url))
                 {
@@ -121,7 +121,7 @@ internal static class Listeners
     /// <summary>Where a started host listens, with the ports chosen where the URLs said 0.</summary>
     /// <param name="among">Restricts the result to these configured URLs.</param>
     public static IReadOnlyList<Uri> UrlsOf(WebApplication app, IReadOnlyList<Uri>? among = null) =>
-        app.Services.GetRequiredService<Places>().UrlsOf(among);
+        app.Services.GetRequiredService<Bindings>().UrlsOf(among);
 
     /// <summary>Starts a host; a port taken since the check gets the same message as one taken before.</summary>
     public static async Task StartAsync(
@@ -188,11 +188,11 @@ internal static class Listeners
         }
     }
 
-    private static Places AddPlaces(WebApplicationBuilder builder)
+    private static Bindings AddBindings(WebApplicationBuilder builder)
     {
-        var places = new Places();
-        builder.Services.AddSingleton(places);
-        return places;
+        var bindings = new Bindings();
+        builder.Services.AddSingleton(bindings);
+        return bindings;
     }
 
     /// <summary>Creates a builder that ignores configuration files, the environment and signals.</summary>
@@ -208,15 +208,15 @@ internal static class Listeners
     }
 
     /// <summary>The places where one host listens. Kestrel does not know which of them speak our TLS.</summary>
-    private sealed class Places
+    private sealed class Bindings
     {
         private readonly List<(ListenOptions Listen, Uri Url)> _all = [];
 
         public IReadOnlyList<Uri> UrlsOf(IReadOnlyList<Uri>? among) =>
         [
-            .. _all.Where(place => among?.Contains(place.Url, ReferenceEqualityComparer.Instance) != false)
-                .Select(place =>
-                    place.Listen.IPEndPoint is { } bound ? ListenAddresses.UrlOf(place.Url, bound) : place.Url),
+            .. _all.Where(binding => among?.Contains(binding.Url, ReferenceEqualityComparer.Instance) != false)
+                .Select(binding =>
+                    binding.Listen.IPEndPoint is { } bound ? ListenAddresses.UrlOf(binding.Url, bound) : binding.Url),
         ];
 
         /// <summary>Binds each address once. It serves its first URL with TLS and its first without.</summary>
@@ -226,19 +226,19 @@ internal static class Listeners
         {
             var addresses = urls
                 .SelectMany(url => EndpointsOf(url, urls).Select(endpoint => (Url: url, Endpoint: endpoint)))
-                .GroupBy(place => place.Endpoint is IPEndPoint { Port: 0 } ? new object() : $"{place.Endpoint}");
+                .GroupBy(binding => binding.Endpoint is IPEndPoint { Port: 0 } ? new object() : $"{binding.Endpoint}");
             foreach (var address in addresses)
             {
                 kestrel.Listen(address.First().Endpoint, listen =>
                 {
-                    _all.AddRange(address.Select(place => (listen, place.Url)));
+                    _all.AddRange(address.Select(binding => (listen, binding.Url)));
                     listen.Use(ListenAddresses.Unmap);
                     if (budget is not null)
                     {
-                        listen.Use(next => budget.Use(next, address.Any(place => SocketUrl.IsSecure(place.Url))));
+                        listen.Use(next => budget.Use(next, address.Any(binding => SocketUrl.IsSecure(binding.Url))));
                     }
 
-                    var schemes = address.Select(place => place.Url).DistinctBy(SocketUrl.IsSecure);
+                    var schemes = address.Select(binding => binding.Url).DistinctBy(SocketUrl.IsSecure);
                     if (schemes.OrderBy(SocketUrl.IsSecure).ToArray() is [var plain, var secure])
                     {
                         listen.Use(next => SchemeSniffer.Choose(Branch(plain, next), Branch(secure, next)));

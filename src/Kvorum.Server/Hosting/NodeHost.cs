@@ -25,14 +25,14 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     public Func<SafeHandle, bool> AdmitsPeer { get; set; } = _ => true;
 
     /// <summary>The current node, or the last one if it is closed.</summary>
-    public KvorumNode Node => Now.Node;
+    public KvorumNode Node => Current.Node;
 
-    public PeerTransport Transport => Now.Transport;
+    public PeerTransport Transport => Current.Transport;
 
     /// <summary>The peer listen URLs, with the actual port in place of port 0.</summary>
-    public IReadOnlyList<Uri> PeerUrls => Listeners.UrlsOf(Now.Peers);
+    public IReadOnlyList<Uri> PeerUrls => Listeners.UrlsOf(Current.Peers);
 
-    private Parts Now => _parts ?? throw new InvalidOperationException("The node was not opened.");
+    private Parts Current => _parts ?? throw new InvalidOperationException("The node was not opened.");
 
     /// <summary>Opens the data directory and starts the node, without listening for peers yet.</summary>
     /// <exception cref="IOException">The directory is in use, foreign, or damaged.</exception>
@@ -57,20 +57,21 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     /// <exception cref="IOException">The port is busy.</exception>
     public async Task ListenAsync(CancellationToken cancel)
     {
-        Now.Peers.Run(MemberRoutes);
-        Now.Peers.Services.GetRequiredService<GatedTransport>().Admits = AdmitsPeer;
-        await Listeners.StartAsync(Now.Peers, "listen-peer-urls", options.ListenPeerUrls, cancel).ConfigureAwait(false);
-        Now.Transport.IsListening = true;
+        Current.Peers.Run(MemberRoutes);
+        Current.Peers.Services.GetRequiredService<GatedTransport>().Admits = AdmitsPeer;
+        await Listeners.StartAsync(Current.Peers, "listen-peer-urls", options.ListenPeerUrls, cancel)
+            .ConfigureAwait(false);
+        Current.Transport.IsListening = true;
     }
 
     /// <summary>
-    /// Transfers leadership, waiting at most <paramref name="handOverMax"/>, and then closes everything.
+    /// Transfers leadership, waiting at most <paramref name="transferTimeout"/>, and then closes everything.
     /// </summary>
-    public async Task CloseAsync(TimeSpan handOverMax)
+    public async Task CloseAsync(TimeSpan transferTimeout)
     {
-        var (node, transport, peers) = Now;
+        var (node, transport, peers) = Current;
         var shutdown = new Shutdown();
-        await shutdown.RunAsync(() => node.StopAsync(handOverMax)).ConfigureAwait(false);
+        await shutdown.RunAsync(() => node.StopAsync(transferTimeout)).ConfigureAwait(false);
         await shutdown.RunAsync(() => transport.StopAsync().AsTask()).ConfigureAwait(false);
         await shutdown.RunAsync(() => peers.StopAsync()).ConfigureAwait(false);
         await shutdown.RunAsync(() => peers.DisposeAsync().AsTask()).ConfigureAwait(false);

@@ -10,7 +10,7 @@ namespace Kvorum.Server;
 internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, ILoggerFactory loggers)
 {
     private readonly Lazy<RestApi> _rest = new(() => new(context.Gate, routes.RestRoutes(lab: null), loggers));
-    private readonly RequestDelegate _metrics = routes.MetricsRoute().Answer;
+    private readonly RequestDelegate _metrics = routes.MetricsRoute().Handler;
 
     public Task HandleAsync(HttpContext http) => (http.Request.Method, PathOf(http)) switch
     {

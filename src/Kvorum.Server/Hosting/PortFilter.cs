@@ -40,7 +40,7 @@ internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
         WriteAsync(http, StatusCodes.Status404NotFound, "Not served on this URL; use a client URL.\n");
 
     /// <summary>Connection middleware that attaches this filter and limits monitoring connections.</summary>
-    public ConnectionDelegate Mark(ConnectionDelegate next) => async connection =>
+    public ConnectionDelegate Attach(ConnectionDelegate next) => async connection =>
     {
         connection.Features.Set(this);
         try

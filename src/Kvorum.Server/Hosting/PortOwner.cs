@@ -74,7 +74,7 @@ public static class PortOwner
             catch (SocketException error)
             {
                 var reason = Directory.Exists(Path.GetDirectoryName(path)) ? error.Message : "No such directory";
-                throw new IOException($"--{option}: cannot listen on {TypedText.Quote(path)}: {reason}.", error);
+                throw new IOException($"--{option}: cannot listen on {UserInputText.Quote(path)}: {reason}.", error);
             }
         }
     }

@@ -104,7 +104,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         var isOptions = HttpMethods.IsOptions(method);
         if (isOptions && target.Path.IsEmpty)
         {
-            return AnswerOptions(http, AllMethods);
+            return RespondToOptions(http, AllMethods);
         }
 
         var resource = _router.Match(target.Path) ?? throw new ProblemException(
@@ -112,7 +112,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
             $"Path: expected one of those in /openapi.json, found {Problem.Quote(target.Path)}.");
         if (isOptions)
         {
-            return AnswerOptions(http, resource.Allow);
+            return RespondToOptions(http, resource.Allow);
         }
 
         var route = resource.RouteOf(method);
@@ -130,7 +130,7 @@ internal sealed class RestApi(RequestGate gate, IEnumerable<RestRoute> routes, I
         await route.Handler(http, target).ConfigureAwait(false);
     }
 
-    private static Task AnswerOptions(HttpContext http, string allow)
+    private static Task RespondToOptions(HttpContext http, string allow)
     {
         http.Response.StatusCode = StatusCodes.Status204NoContent;
         http.Response.Headers.Allow = allow;

@@ -34,19 +34,19 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
         new Origins(context).Use(app);
         app.UseEtcd(context, health, loggers.CreateLogger<RouteTable>());
         var fixedRoutes = MonitoringRoutes().Append(EtcdVersion.Route).ToFrozenDictionary(
-            route => route.Path, route => route.Answer, StringComparer.OrdinalIgnoreCase);
+            route => route.Path, route => route.Handler, StringComparer.OrdinalIgnoreCase);
         var rest = new RestApi(context.Gate, RestRoutes(lab), loggers);
-        app.Run(http => AnswerFixed(http) ?? rest.HandleAsync(http));
+        app.Run(http => HandleFixed(http) ?? rest.HandleAsync(http));
         var all = app.Build();
         return context.Options.ClientPort.MetricsUrls.Count == 0
             ? all
             : http => http.Features.Get<PortFilter>() is { IsMonitoringOnly: true }
-                ? AnswerFixed(http) ?? PortFilter.NotServedAsync(http)
+                ? HandleFixed(http) ?? PortFilter.NotServedAsync(http)
                 : all(http);
 
-        Task? AnswerFixed(HttpContext http) => IsFixedMethod(http.Request.Method)
-            && fixedRoutes.TryGetValue(WithoutSlash(http.Request.Path.Value ?? ""), out var answer)
-                ? AdmitAsync(http, answer, context.Gate)
+        Task? HandleFixed(HttpContext http) => IsFixedMethod(http.Request.Method)
+            && fixedRoutes.TryGetValue(WithoutSlash(http.Request.Path.Value ?? ""), out var respond)
+                ? AdmitAsync(http, respond, context.Gate)
                 : null;
     }
 
@@ -83,7 +83,7 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
 
             // GET and HEAD are served earlier; these rows give the other methods their Allow header.
             .. MonitoringRoutes().Select(
-                route => new RestRoute(Verbs.Read, route.Path, Access.Open, (http, _) => route.Answer(http))),
+                route => new RestRoute(Verbs.Read, route.Path, Access.Open, (http, _) => route.Handler(http))),
         ];
     }
 
@@ -91,13 +91,13 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
 
     private IEnumerable<FixedRoute> MonitoringRoutes() => HealthRoutes.Of(context).Append(MetricsRoute());
 
-    private static async Task AdmitAsync(HttpContext http, RequestDelegate answer, RequestGate gate)
+    private static async Task AdmitAsync(HttpContext http, RequestDelegate respond, RequestGate gate)
     {
         using var request = new ClientRequest(gate, http, FrontEnd.Monitoring, MemoryUse.Operations);
         try
         {
             request.Enter();
-            await answer(http).ConfigureAwait(false);
+            await respond(http).ConfigureAwait(false);
         }
         catch (KvorumException e)
         {
@@ -118,21 +118,21 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
             rate.MinDataRate = SlowestReader;
         }
 
-        var answer = next(request);
-        if (!answer.IsCompletedSuccessfully)
+        var respond = next(request);
+        if (!respond.IsCompletedSuccessfully)
         {
-            return AwaitAndCountAsync(answer, request, counters);
+            return AwaitAndCountAsync(respond, request, counters);
         }
 
         counters.Count(request.Request.Path, request.Response.StatusCode);
-        return answer;
+        return respond;
     }
 
-    private static async Task AwaitAndCountAsync(Task answer, HttpContext request, RequestCounters counters)
+    private static async Task AwaitAndCountAsync(Task respond, HttpContext request, RequestCounters counters)
     {
         try
         {
-            await answer.ConfigureAwait(false);
+            await respond.ConfigureAwait(false);
         }
         finally
         {

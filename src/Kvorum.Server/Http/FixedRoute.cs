@@ -3,4 +3,4 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server;
 
 /// <summary>A route with a literal path, served for GET and HEAD.</summary>
-internal readonly record struct FixedRoute(string Path, RequestDelegate Answer);
+internal readonly record struct FixedRoute(string Path, RequestDelegate Handler);

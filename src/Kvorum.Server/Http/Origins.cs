@@ -30,7 +30,7 @@ internal sealed class Origins(ServerContext context)
     /// Adds middleware that handles CORS preflights, sets the CORS headers, and rejects untrusted origins.
     /// </summary>
     public void Use(IApplicationBuilder app) => app.Use(next => http =>
-        IsOfBrowser(http.Request.Headers) ? HandleAsync(http, next) : next(http));
+        IsFromBrowser(http.Request.Headers) ? HandleAsync(http, next) : next(http));
 
     /// <summary>
     /// Whether the request comes from a page that this node served under one of its known host names.
@@ -38,7 +38,7 @@ internal sealed class Origins(ServerContext context)
     public bool IsOwn(HttpRequest request) =>
         Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var page)
         && string.Equals(page.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
-        && LeadsHere(request.Host);
+        && IsKnownHost(request.Host);
 
     /// <summary>
     /// Whether the request comes from another member's dashboard, which has failed over to this node.
@@ -46,7 +46,7 @@ internal sealed class Origins(ServerContext context)
     public bool IsOfMember(HttpRequest request) => MemberOrigins.Include(context.Members, request);
 
     /// <summary>Whether a Host header is an IP address, one of this node's names, or a name from the options.</summary>
-    public bool LeadsHere(HostString name) =>
+    public bool IsKnownHost(HostString name) =>
         IPAddress.TryParse(name.Host, out _) || _ownNames.Contains(name.Host);
 
     /// <summary>
@@ -54,7 +54,7 @@ internal sealed class Origins(ServerContext context)
     /// possibly a forged User-Agent, but it always has Accept-Language. Node.js sends that too, but with Sec-Fetch-Mode
     /// and no Sec-Fetch-Site, which no page can make a browser do.
     /// </summary>
-    public static bool IsOfBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
+    public static bool IsFromBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0
             && (headers.ContainsKey("Sec-Fetch-Site") || !headers.ContainsKey("Sec-Fetch-Mode")));
 
@@ -63,7 +63,7 @@ internal sealed class Origins(ServerContext context)
         var request = http.Request;
         var origin = request.Headers.Origin;
         var isNamed = IsNamed(origin);
-        if (!isNamed && !LeadsHere(request.Host))
+        if (!isNamed && !IsKnownHost(request.Host))
         {
             return RefuseAsync(
                 http, "Host: expected an address or name of this node, or one listed in --cors, found ",
@@ -78,10 +78,10 @@ internal sealed class Origins(ServerContext context)
         if (isNamed || IsOfMember(request))
         {
             // Set the headers just before sending, because an error response clears earlier ones.
-            http.Response.OnStarting(() => Mark(http));
-            var asksFirst = HttpMethods.IsOptions(request.Method)
+            http.Response.OnStarting(() => AddCorsHeaders(http));
+            var isPreflight = HttpMethods.IsOptions(request.Method)
                 && request.Headers.ContainsKey("Access-Control-Request-Method");
-            return asksFirst ? Task.CompletedTask : next(http);
+            return isPreflight ? Task.CompletedTask : next(http);
         }
 
         var changesNothing = !EtcdPaths.IsUpgrade(request) && (HttpMethods.IsGet(request.Method)
@@ -97,7 +97,7 @@ internal sealed class Origins(ServerContext context)
     private bool IsNamed(string? origin) => context.Options.AllowedOrigins.Any(
         one => one == OptionCheck.AnyOrigin || string.Equals(one, origin, StringComparison.OrdinalIgnoreCase));
 
-    private Task Mark(HttpContext http)
+    private Task AddCorsHeaders(HttpContext http)
     {
         var headers = http.Response.Headers;
         headers.AccessControlAllowOrigin = http.Request.Headers.Origin;

@@ -127,7 +127,7 @@ internal static class ProblemWriter
         if (problem == Problem.Unauthenticated)
         {
             // A browser would prompt for Basic credentials, and then attach them to other sites' requests.
-            response.Headers.WWWAuthenticate = Origins.IsOfBrowser(http.Request.Headers)
+            response.Headers.WWWAuthenticate = Origins.IsFromBrowser(http.Request.Headers)
                 ? "Bearer realm=\"kvorum\""
                 : new[] { "Basic realm=\"kvorum\", charset=\"UTF-8\"", "Bearer realm=\"kvorum\"" };
         }

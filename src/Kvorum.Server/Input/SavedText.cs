@@ -91,7 +91,7 @@ internal static class SavedText
             var number = (int)(e.LineNumber ?? 0);
             var line = Encoding.UTF8.GetBytes(text.Split('\n').ElementAtOrDefault(number) ?? "");
             var rest = Encoding.UTF8.GetString(line.AsSpan((int)Math.Min(e.BytePositionInLine ?? 0, line.Length)));
-            var found = rest.Length > 0 ? TypedText.Quote(Rune.GetRuneAt(rest, 0).ToString()) : "nothing more";
+            var found = rest.Length > 0 ? UserInputText.Quote(Rune.GetRuneAt(rest, 0).ToString()) : "nothing more";
             throw new FormatException(
                 $"expected a JSON object, found {found} in line {number + 1} ({e.Message.Split(". ")[0]})", e);
         }

@@ -16,12 +16,12 @@ internal static class FaultJson
         fault.Amount, fault.Text, fault.Owner, fault.Started, fault.Until);
 
     /// <summary>
-    /// Parses a <see cref="LabBook"/>, skipping unknown kinds of faults. Expiry times are adjusted for the difference
+    /// Parses a <see cref="LabState"/>, skipping unknown kinds of faults. Expiry times are adjusted for the difference
     /// between the two nodes' clocks.
     /// </summary>
     /// <param name="now">This node's current time.</param>
     /// <exception cref="ProblemException">The JSON is not a valid list of faults.</exception>
-    public static IReadOnlyList<Fault> ReadBook(JsonElement root, DateTimeOffset now)
+    public static IReadOnlyList<Fault> ReadState(JsonElement root, DateTimeOffset now)
     {
         var faults = JsonInput.Required(root, "faults", "Body");
         if (faults.ValueKind is not JsonValueKind.Array

@@ -19,10 +19,10 @@ internal enum FaultTarget
 internal sealed record FaultAmount(string Expected, double Min, double Max, double? Default = null)
 {
     /// <summary>Whether the parameter must be an integer.</summary>
-    public bool IsWhole { get; init; }
+    public bool IsInteger { get; init; }
 
     public bool Holds(double amount) =>
-        amount >= Min && amount <= Max && (!IsWhole || amount == Math.Floor(amount));
+        amount >= Min && amount <= Max && (!IsInteger || amount == Math.Floor(amount));
 }
 
 /// <summary>A kind of fault, with its name, type of target and description.</summary>
@@ -50,7 +50,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
     /// <summary>Drops a given number of messages, and then ends.</summary>
     public static readonly FaultKind DropNext = new(
         "drop-next", FaultTarget.Links, "drops the next {1} messages {0}",
-        new("a whole number from 1 to 1000", 1, 1000, Default: 1) { IsWhole = true });
+        new("a whole number from 1 to 1000", 1, 1000, Default: 1) { IsInteger = true });
 
     public static readonly FaultKind Isolate = new("isolate", FaultTarget.Nodes, "isolates {0}");
 

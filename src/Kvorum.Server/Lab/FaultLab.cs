@@ -13,14 +13,14 @@ internal sealed class FaultLab : IDisposable
 {
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
-    private readonly RepeatedReason _refusals;
-    private readonly FaultNotes _notes;
-    private readonly ITimer _upkeep;
+    private readonly LogThrottle _refusals;
+    private readonly FaultRecorder _recorder;
+    private readonly ITimer _maintenance;
     private readonly Lock _lock = new();
     private volatile FaultyTransport? _transport;
     private volatile ServerContext? _context;
     private volatile LabNode? _node;
-    private LabNews? _news;
+    private FaultGossip? _gossip;
 
     public FaultLab(ServerOptions options, Recording recording, JobRunner jobs, ILogger logger, TimeProvider time)
     {
@@ -28,16 +28,17 @@ internal sealed class FaultLab : IDisposable
         Owner = new ProcessOwner(Options.AskOwner);
         Name = options.Name;
         Jobs = jobs;
-        Disk = new BadDisk(time);
+        Disk = new FaultyDisk(time);
         Clock = new SkewedClock(time);
         _logger = logger;
         _time = time;
-        _refusals = new RepeatedReason(time);
-        _notes = new FaultNotes(options.Name, recording);
-        Faults = new FaultBook(
+        _refusals = new LogThrottle(time);
+        _recorder = new FaultRecorder(options.Name, recording);
+        Faults = new FaultRegistry(
             options.Name, jobs.ClockFor(Job.LabExpiry), Apply, expired => StartAction(() => OnExpiredAsync(expired)));
-        _upkeep = jobs.ClockFor(Job.LabUpkeep).CreateTimer(
-            static lab => ((FaultLab)lab!).KeepUp(), this, LabLimits.UpkeepInterval, LabLimits.UpkeepInterval);
+        _maintenance = jobs.ClockFor(Job.LabUpkeep).CreateTimer(
+            static lab => ((FaultLab)lab!).RunMaintenance(), this, LabLimits.MaintenanceInterval,
+            LabLimits.MaintenanceInterval);
         logger.HasLab(Options.IsOpenToRemote ? "anyone who can reach its client port" : "anyone on this machine");
     }
 
@@ -50,13 +51,13 @@ internal sealed class FaultLab : IDisposable
 
     public JobRunner Jobs { get; }
 
-    public FaultBook Faults { get; }
+    public FaultRegistry Faults { get; }
 
-    public BadDisk Disk { get; }
+    public FaultyDisk Disk { get; }
 
     public SkewedClock Clock { get; }
 
-    public LabNews News => _news ?? throw new InvalidOperationException("The lab has not started.");
+    public FaultGossip Gossip => _gossip ?? throw new InvalidOperationException("The lab has not started.");
 
     public LabNode Node => _node ?? throw new InvalidOperationException("The lab has not started.");
 
@@ -82,7 +83,7 @@ internal sealed class FaultLab : IDisposable
     private ServerContext Context => _context ?? throw new InvalidOperationException("The lab has not started.");
 
     /// <summary>Wraps the node's transport in one that injects faults.</summary>
-    public ITransport Around(ITransport transport) =>
+    public ITransport Wrap(ITransport transport) =>
         _transport = new FaultyTransport(transport, this, Jobs.ClockFor(Job.LabDelay));
 
     /// <summary>Starts exchanging faults with the other nodes. Called once the node is open.</summary>
@@ -90,17 +91,19 @@ internal sealed class FaultLab : IDisposable
     {
         _node = node;
         _context = context;
-        _news = new LabNews(this, context.NewMemberClient(), _logger, _time);
+        _gossip = new FaultGossip(this, context.NewMemberClient(), _logger, _time);
     }
 
     /// <summary>Serializes this node's state and all known faults, to send to another node.</summary>
-    public byte[] Book() => ServerJson.ToBytes(new LabBook(
+    public byte[] SerializeState() => ServerJson.ToBytes(new LabState(
         Name, Environment.ProcessId, IsRunning, _time.GetUtcNow(),
         [.. Faults.All.Select(fault => FaultJson.ReportOf(fault) with { Ended = fault.HasEnded })]));
 
-    /// <summary>Merges the faults from another node's <see cref="Book"/>. Returns true if anything changed.</summary>
+    /// <summary>
+    /// Merges the faults from another node's <see cref="SerializeState"/>. Returns true if anything changed.
+    /// </summary>
     /// <exception cref="Rest.ProblemException">The JSON is not a valid list of faults.</exception>
-    public bool Merge(JsonElement book) => Faults.Merge(FaultJson.ReadBook(book, _time.GetUtcNow()));
+    public bool Merge(JsonElement state) => Faults.Merge(FaultJson.ReadState(state, _time.GetUtcNow()));
 
     public NodeView Self() =>
         new(Name, Context.Members.ClientUrlOf(Context.Members.Self.Node), Environment.ProcessId, IsUp: true, IsRunning);
@@ -115,20 +118,20 @@ internal sealed class FaultLab : IDisposable
     /// <summary>
     /// Ends the matching faults, and asks the process owner to resume or restart the nodes that they paused or killed.
     /// </summary>
-    public async Task<(IReadOnlyList<Fault> Ended, NodeView[] Others)> EndAsync(Func<Fault, bool> isMeant)
+    public async Task<(IReadOnlyList<Fault> Ended, NodeView[] Others)> EndAsync(Func<Fault, bool> applies)
     {
-        var ended = Faults.End(isMeant);
+        var ended = Faults.End(applies);
         UndoPauses(ended); // Resume paused nodes first, so that they receive the update.
-        var others = await News.TellAllAsync(LabLimits.TellMax).ConfigureAwait(false);
+        var others = await Gossip.NotifyAllAsync(LabLimits.NotifyTimeout).ConfigureAwait(false);
         UndoKills(ended, others);
         return (ended, others);
     }
 
     /// <summary>Ends the matching faults for one node, and notifies the other nodes.</summary>
-    public Task<NodeView[]> ReleaseAsync(string node, Func<Fault, bool> isMeant)
+    public Task<NodeView[]> ReleaseAsync(string node, Func<Fault, bool> applies)
     {
-        Faults.Release(node, isMeant);
-        return News.TellAllAsync(LabLimits.TellMax);
+        Faults.Release(node, applies);
+        return Gossip.NotifyAllAsync(LabLimits.NotifyTimeout);
     }
 
     /// <summary>Ends all faults, including those that only other nodes know of.</summary>
@@ -149,7 +152,7 @@ internal sealed class FaultLab : IDisposable
     {
         try
         {
-            await Node.FollowAsync().WaitAsync(LabLimits.SettleMax, _time).ConfigureAwait(false);
+            await Node.ApplyFaultsAsync().WaitAsync(LabLimits.SettleMax, _time).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -196,8 +199,8 @@ internal sealed class FaultLab : IDisposable
 
     public void Dispose()
     {
-        _upkeep.Dispose();
-        _news?.Dispose();
+        _maintenance.Dispose();
+        _gossip?.Dispose();
         _node?.Dispose();
         Faults.Dispose();
     }
@@ -230,18 +233,18 @@ internal sealed class FaultLab : IDisposable
                 return; // The server is stopping, and its final syncs need a healthy disk.
             }
 
-            _transport?.Follow();
+            _transport?.ApplyFaults();
             Clock.Factor = OfThisNode().Where(fault => fault.Kind == FaultKind.Clock)
                 .Aggregate(1.0, (factor, fault) => factor * (fault.Amount ?? 1));
             var delays = OfThisNode().Where(fault => fault.Kind == FaultKind.SlowDisk).Sum(fault => fault.Amount) ?? 0;
-            Disk.Follow(
+            Disk.ApplyFaults(
                 TimeSpan.FromMilliseconds(LetsNodeRun ? delays : 0), // A stopping node is not delayed.
                 OfThisNode().FirstOrDefault(fault => fault.Kind == FaultKind.FailingDisk)?.Id,
                 OfThisNode().Any(fault => fault.Kind == FaultKind.FullDisk));
-            _notes.Tell(Faults.Active);
+            _recorder.Record(Faults.Active);
         }
 
-        StartAction(() => _node?.FollowAsync() ?? Task.CompletedTask);
+        StartAction(() => _node?.ApplyFaultsAsync() ?? Task.CompletedTask);
     }
 
     private void UndoPauses(IEnumerable<Fault> ended)
@@ -267,19 +270,19 @@ internal sealed class FaultLab : IDisposable
     /// </summary>
     private async Task OnExpiredAsync(IReadOnlyList<Fault> expired)
     {
-        if (!Owner.IsThere || !expired.Any(fault => fault.Kind.NeedsOwner))
+        if (!Owner.IsAvailable || !expired.Any(fault => fault.Kind.NeedsOwner))
         {
             return;
         }
 
-        var others = await News.TellAllAsync(LabLimits.AskMax).ConfigureAwait(false);
+        var others = await Gossip.NotifyAllAsync(LabLimits.QueryTimeout).ConfigureAwait(false);
         UndoPauses(expired);
         UndoKills(expired, others);
     }
 
-    private void KeepUp()
+    private void RunMaintenance()
     {
-        if (_transport is not { } transport || _context is not { } context || _news is null)
+        if (_transport is not { } transport || _context is not { } context || _gossip is null)
         {
             return;
         }
@@ -287,8 +290,8 @@ internal sealed class FaultLab : IDisposable
         foreach (var (node, to, from) in transport.TakeLost())
         {
             var peer = context.Members.NameOf(node);
-            _notes.TellLost(Name, peer, to);
-            _notes.TellLost(peer, Name, from);
+            _recorder.RecordLost(Name, peer, to);
+            _recorder.RecordLost(peer, Name, from);
         }
 
         // This node is running, so any old kill or pause of it is over.

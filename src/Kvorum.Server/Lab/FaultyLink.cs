@@ -9,7 +9,7 @@ namespace Kvorum.Server.Lab;
 internal sealed class FaultyLink : IDisposable
 {
     /// <summary>Used only to choose which messages to drop.</summary>
-    private static readonly Random Chance = Random.Shared;
+    private static readonly Random DropRandom = Random.Shared;
 
     private readonly ITransport _transport;
     private readonly ulong _peer;
@@ -39,7 +39,7 @@ internal sealed class FaultyLink : IDisposable
     public int TakeLost() => Interlocked.Exchange(ref _lost, 0);
 
     /// <summary>Applies a new rule, also to queued messages. If the link is now cut, they are dropped.</summary>
-    public void Follow(LinkRule rule)
+    public void ApplyFaults(LinkRule rule)
     {
         lock (_lock)
         {
@@ -47,7 +47,7 @@ internal sealed class FaultyLink : IDisposable
             _freeAt = rule.BytesPerSecond is null ? 0 : _freeAt;
             if (rule.IsCut)
             {
-                LoseWaiting();
+                DropQueued();
             }
         }
 
@@ -55,7 +55,7 @@ internal sealed class FaultyLink : IDisposable
     }
 
     /// <summary>Drops all queued messages.</summary>
-    public void LoseWaiting()
+    public void DropQueued()
     {
         lock (_lock)
         {
@@ -71,7 +71,7 @@ internal sealed class FaultyLink : IDisposable
         Fault? done = null;
         lock (_lock)
         {
-            if (IsLost(ref done) || !TryWait(frame))
+            if (IsLost(ref done) || !TrySendOrQueue(frame))
             {
                 Interlocked.Increment(ref _lost);
             }
@@ -87,7 +87,7 @@ internal sealed class FaultyLink : IDisposable
 
     private bool IsLost(ref Fault? done)
     {
-        if (_rule.IsCut || (_rule.DropShare > 0 && Chance.NextDouble() < _rule.DropShare))
+        if (_rule.IsCut || (_rule.DropShare > 0 && DropRandom.NextDouble() < _rule.DropShare))
         {
             return true;
         }
@@ -109,7 +109,7 @@ internal sealed class FaultyLink : IDisposable
     /// <summary>
     /// Sends the message at once, or queues it if it must be delayed. Returns false if the queue is full.
     /// </summary>
-    private bool TryWait(ReadOnlySpan<byte> frame)
+    private bool TrySendOrQueue(ReadOnlySpan<byte> frame)
     {
         if (_rule.IsAtOnce && _waiting.Count == 0)
         {
@@ -120,7 +120,7 @@ internal sealed class FaultyLink : IDisposable
         var now = _time.GetTimestamp();
         var leavesAt = Math.Max(now, _freeAt);
         if (_waitingBytes + frame.Length > LabLimits.QueuedBytesMax
-            || _time.GetElapsedTime(now, leavesAt) > LabLimits.TurnMax)
+            || _time.GetElapsedTime(now, leavesAt) > LabLimits.QueueingTimeMax)
         {
             return false;
         }

@@ -16,11 +16,11 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
     public bool ReportsConnections => transport.ReportsConnections;
 
     /// <summary>Applies the faults as they are now.</summary>
-    public void Follow()
+    public void ApplyFaults()
     {
         foreach (var (node, peer) in _peers)
         {
-            Follow(node, peer);
+            ApplyFaults(node, peer);
         }
     }
 
@@ -37,7 +37,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 
     public void Reset(ulong peer)
     {
-        PeerOf(peer).Out.LoseWaiting();
+        PeerOf(peer).Out.DropQueued();
         var (to, from) = lab.RulesOf(peer);
         if (!to.IsCut && !from.IsCut)
         {
@@ -52,7 +52,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
     public void SetPeers(IReadOnlyList<MemberAddress> peers)
     {
         transport.SetPeers(peers);
-        Follow(); // Faults refer to nodes by name, and more names may be known now.
+        ApplyFaults(); // Faults refer to nodes by name, and more names may be known now.
     }
 
     public async ValueTask StopAsync()
@@ -86,17 +86,17 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
     private Peer Add(ulong node)
     {
         var peer = _peers.GetOrAdd(node, _ => new Peer(new FaultyLink(transport, node, time, lab.OnDroppedAll)));
-        Follow(node, peer);
+        ApplyFaults(node, peer);
         return peer;
     }
 
-    private void Follow(ulong node, Peer peer)
+    private void ApplyFaults(ulong node, Peer peer)
     {
         lock (peer)
         {
             var (to, from) = lab.RulesOf(node);
             peer.IsCutIn = from.IsCut;
-            peer.Out.Follow(to);
+            peer.Out.ApplyFaults(to);
         }
     }
 

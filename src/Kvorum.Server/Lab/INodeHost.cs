@@ -11,5 +11,5 @@ internal interface INodeHost
 
     Task ListenAsync(CancellationToken cancel);
 
-    Task CloseAsync(TimeSpan handOverMax);
+    Task CloseAsync(TimeSpan transferTimeout);
 }

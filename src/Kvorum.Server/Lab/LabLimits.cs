@@ -30,16 +30,16 @@ internal static class LabLimits
     /// The maximum queueing time on a bandwidth-limited link. A message that would wait longer is dropped, as in a
     /// router.
     /// </summary>
-    public static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan QueueingTimeMax = TimeSpan.FromSeconds(1);
 
     /// <summary>The timeout for another node to receive and apply a change.</summary>
-    public static readonly TimeSpan TellMax = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan NotifyTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The shorter timeout for status queries, and for nodes that did not respond before.</summary>
-    public static readonly TimeSpan AskMax = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan QueryTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The interval for resending faults to a node that missed a change.</summary>
-    public static readonly TimeSpan TellAgainAfter = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan ResendInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long the owner of the processes may take to kill or pause one.</summary>
     public static readonly TimeSpan ProcessTime = TimeSpan.FromSeconds(5);
@@ -48,5 +48,5 @@ internal static class LabLimits
     public static readonly TimeSpan SettleMax = TimeSpan.FromSeconds(4);
 
     /// <summary>The interval for recording the number of dropped messages, as one event per link.</summary>
-    public static readonly TimeSpan UpkeepInterval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMilliseconds(250);
 }

@@ -41,7 +41,7 @@ internal sealed class LabNode : IDisposable
     /// <summary>
     /// Stops or reopens the node as the faults require. If reopening fails, it sets <see cref="Problem"/>.
     /// </summary>
-    public async Task FollowAsync()
+    public async Task ApplyFaultsAsync()
     {
         await _turn.WaitAsync().ConfigureAwait(false);
         try
@@ -64,7 +64,7 @@ internal sealed class LabNode : IDisposable
     public async Task<bool> LeaveAsync()
     {
         _isClosed = true;
-        _lab.Disk.Follow(TimeSpan.Zero, failing: null);
+        _lab.Disk.ApplyFaults(TimeSpan.Zero, failing: null);
         await _turn.WaitAsync().ConfigureAwait(false);
         _turn.Release();
         return IsRunning;
@@ -153,6 +153,6 @@ internal sealed class LabNode : IDisposable
             _turn.Release();
         }
 
-        await FollowAsync().ConfigureAwait(false); // Reopen the node if the fault has ended meanwhile.
+        await ApplyFaultsAsync().ConfigureAwait(false); // Reopen the node if the fault has ended meanwhile.
     }
 }

@@ -20,7 +20,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         "etag", "x-kvorum-revision", "x-kvorum-create-revision", "x-kvorum-version",
     ];
 
-    public async Task HandOnAsync(HttpContext context)
+    public async Task ForwardAsync(HttpContext context)
     {
         using var document = await JsonInput.ReadAsync(context).ConfigureAwait(false);
         var (node, request) = Read(document.RootElement);
@@ -34,9 +34,9 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
             await RequireNodeAsync(node).ConfigureAwait(false);
             try
             {
-                using var answer = await http.SendAsync(request, context.RequestAborted).ConfigureAwait(false);
-                var body = await answer.Content.ReadAsByteArrayAsync(context.RequestAborted).ConfigureAwait(false);
-                await TellAsync(context, answer, body).ConfigureAwait(false);
+                using var response = await http.SendAsync(request, context.RequestAborted).ConfigureAwait(false);
+                var body = await response.Content.ReadAsByteArrayAsync(context.RequestAborted).ConfigureAwait(false);
+                await RespondAsync(context, response, body).ConfigureAwait(false);
             }
             catch (HttpRequestException error)
                 when (error.HttpRequestError is HttpRequestError.ConfigurationLimitExceeded)
@@ -61,12 +61,12 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         }
     }
 
-    private static Task TellAsync(HttpContext context, HttpResponseMessage answer, byte[] body)
+    private static Task RespondAsync(HttpContext context, HttpResponseMessage response, byte[] body)
     {
         var headers = new JsonObject();
         foreach (var name in Headers)
         {
-            if (answer.Headers.TryGetValues(name, out var values))
+            if (response.Headers.TryGetValues(name, out var values))
             {
                 headers[name] = values.First();
             }
@@ -75,7 +75,7 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
         var isText = System.Text.Unicode.Utf8.IsValid(body);
         return JsonResponse.SendAsync(context, new JsonObject
         {
-            ["status"] = (int)answer.StatusCode,
+            ["status"] = (int)response.StatusCode,
             ["headers"] = headers,
             ["body"] = isText ? Encoding.UTF8.GetString(body) : Convert.ToBase64String(body),
             ["bodyEncoding"] = isText ? "utf-8" : "base64",
@@ -93,13 +93,13 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
             return;
         }
 
-        await lab.News.TellAllAsync(LabLimits.TellMax).ConfigureAwait(false);
+        await lab.Gossip.NotifyAllAsync(LabLimits.NotifyTimeout).ConfigureAwait(false);
         if (!IsProven())
         {
             throw new ProblemException(Problem.NodeAway, $"{node} has not responded at its client URL yet.");
         }
 
-        bool IsProven() => lab.UrlOf(node) is { } url && lab.News.IsProven(node, url);
+        bool IsProven() => lab.UrlOf(node) is { } url && lab.Gossip.IsProven(node, url);
     }
 
     private (string Node, HttpRequestMessage Request) Read(JsonElement root)

@@ -15,7 +15,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private const string PageOwner = "page";
     private const string OtherOwner = "http";
 
-    private readonly LabDoor _door = new(lab.Options, origins);
+    private readonly LabAccessCheck _access = new(lab.Options, origins);
     private readonly LabRequests _requests = new(lab, members);
 
     /// <param name="routes">
@@ -39,7 +39,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             {
                 Matches = rest => rest.Count('/') == 1,
             },
-            Row(Verbs.Post, LabNews.Route, Access.Member, on => on.PostNewsAsync),
+            Row(Verbs.Post, FaultGossip.Route, Access.Member, on => on.PostNewsAsync),
             Row(Verbs.Get | Verbs.Post, "/stop", Access.Root, on => on.StopAsync),
             Row(Verbs.Get | Verbs.Post, "/start", Access.Root, on => on.StartAsync),
         ];
@@ -58,10 +58,10 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private async Task GetStatusAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        var others = await lab.News.TellAllAsync(LabLimits.AskMax).ConfigureAwait(false);
+        var others = await lab.Gossip.NotifyAllAsync(LabLimits.QueryTimeout).ConfigureAwait(false);
         var nodes = others.Append(lab.Self()).OrderBy(node => node.Name, StringComparer.Ordinal)
             .Select(node => ReportOf(node, http.Request));
-        var view = new LabView([.. nodes], [.. lab.Faults.Active.Select(FaultJson.ReportOf)], lab.Owner.IsThere);
+        var view = new LabView([.. nodes], [.. lab.Faults.Active.Select(FaultJson.ReportOf)], lab.Owner.IsAvailable);
         await JsonResponse.SendAsync(http, view).ConfigureAwait(false);
     }
 
@@ -69,15 +69,15 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         Check(http, target);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
-        await BeginAsync(http, FaultWish.Read(document.RootElement, lab.Names, OwnerOf(http))).ConfigureAwait(false);
+        await BeginAsync(http, FaultSpec.Read(document.RootElement, lab.Names, OwnerOf(http))).ConfigureAwait(false);
     }
 
     private async Task PostPartitionAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
-        var wish = FaultWish.ReadPartition(document.RootElement, lab.Names, OwnerOf(http));
-        await BeginAsync(http, wish).ConfigureAwait(false);
+        var spec = FaultSpec.ReadPartition(document.RootElement, lab.Names, OwnerOf(http));
+        await BeginAsync(http, spec).ConfigureAwait(false);
     }
 
     private async Task DeleteFaultAsync(HttpContext http, RequestTarget target)
@@ -94,21 +94,21 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         }
 
         var (ended, others) = await lab.EndAsync(fault => fault.Id == id).ConfigureAwait(false);
-        await AnswerEndedAsync(http, ended, others).ConfigureAwait(false);
+        await RespondEndedAsync(http, ended, others).ConfigureAwait(false);
     }
 
     private async Task PostHealAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
         var (ended, others) = await lab.HealAsync().ConfigureAwait(false);
-        await AnswerEndedAsync(http, ended, others).ConfigureAwait(false);
+        await RespondEndedAsync(http, ended, others).ConfigureAwait(false);
     }
 
     /// <summary>Proxies a key request from the dashboard to another node.</summary>
     private Task PostRequestAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        return _requests.HandOnAsync(http);
+        return _requests.ForwardAsync(http);
     }
 
     /// <summary>Asks the process owner to add a node, under the first unused name.</summary>
@@ -116,7 +116,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         Check(http, target);
         using var document = await BodyOfAsync(http).ConfigureAwait(false);
-        var wish = FaultWish.ReadOn(lab.Name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
+        var spec = FaultSpec.ReadOn(lab.Name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
         RequireOwner("add");
         var taken = lab.Names;
         var name = Enumerable.Range(1, LabLimits.NodesMax).Select(number => $"n{number}")
@@ -124,7 +124,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
             ?? throw new ProblemException(
                 Problem.FaultRefused,
                 $"Nodes: expected fewer than {LabLimits.NodesMax}, found {taken.Count}. Remove one first.");
-        lab.Owner.Ask("add", name, wish.Fault.Owner);
+        lab.Owner.Ask("add", name, spec.Fault.Owner);
         await JsonResponse.SendAsync(http, new LabAddition(name), StatusCodes.Status202Accepted)
             .ConfigureAwait(false);
     }
@@ -158,7 +158,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
                 await CampaignAsync(http, name, action == "candidate", target).ConfigureAwait(false);
                 break;
             case "start" or "resume" or "restart":
-                await MendNodeAsync(http, name, action, document).ConfigureAwait(false);
+                await RecoverNodeAsync(http, name, action, document).ConfigureAwait(false);
                 break;
             default:
                 throw new ProblemException(
@@ -172,9 +172,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private async Task StopAsync(HttpContext http, RequestTarget target)
     {
         Check(http, target);
-        var wish = FaultWish.ReadOn(lab.Name, FaultKind.Stop, root: null, OwnerOf(http));
-        await MakeAsync(wish).ConfigureAwait(false);
-        await AnswerOkAsync(http).ConfigureAwait(false);
+        var spec = FaultSpec.ReadOn(lab.Name, FaultKind.Stop, root: null, OwnerOf(http));
+        await MakeAsync(spec).ConfigureAwait(false);
+        await RespondOkAsync(http).ConfigureAwait(false);
     }
 
     /// <summary><c>/start</c>: restarts this node's Raft.</summary>
@@ -183,13 +183,13 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         Check(http, target);
         await lab.ReleaseAsync(lab.Name, KeepsFromRunning).ConfigureAwait(false);
         await SettleAsync().ConfigureAwait(false);
-        await AnswerOkAsync(http).ConfigureAwait(false);
+        await RespondOkAsync(http).ConfigureAwait(false);
     }
 
     /// <summary>Merges another node's faults, and responds with this node's.</summary>
     private async Task PostNewsAsync(HttpContext http, RequestTarget target)
     {
-        _door.CheckNode(http);
+        _access.CheckNode(http);
         QueryOptions.Parse(target.Query, QueryFields.None);
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
         if (lab.Merge(document.RootElement))
@@ -198,9 +198,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         }
 
         using var body = new ResponseBuffer();
-        var book = lab.Book();
-        book.CopyTo(body.GetSpan(book.Length));
-        body.Advance(book.Length);
+        var state = lab.SerializeState();
+        state.CopyTo(body.GetSpan(state.Length));
+        body.Advance(state.Length);
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
@@ -215,34 +215,35 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
 
     private void Check(HttpContext http, RequestTarget target)
     {
-        _door.CheckPerson(http);
+        _access.CheckUser(http);
         QueryOptions.Parse(target.Query, QueryFields.None);
     }
 
     private static bool KeepsFromRunning(Fault fault) =>
         fault.Kind == FaultKind.Stop || fault.Kind == FaultKind.FailingDisk;
 
-    private async Task BeginAsync(HttpContext http, FaultWish wish)
+    private async Task BeginAsync(HttpContext http, FaultSpec spec)
     {
-        var (fault, others) = await MakeAsync(wish).ConfigureAwait(false);
+        var (fault, others) = await MakeAsync(spec).ConfigureAwait(false);
         AskOwner(http, fault);
-        await AnswerAsync(http, FaultJson.ReportOf(fault), others, StatusOf(fault)).ConfigureAwait(false);
+        await RespondAsync(http, FaultJson.ReportOf(fault), others, StatusOf(fault)).ConfigureAwait(false);
     }
 
     /// <summary>Starts a fault, notifies the other nodes, and waits for it to take effect here.</summary>
-    private async Task<(Fault Fault, NodeView[] Others)> MakeAsync(FaultWish wish)
+    private async Task<(Fault Fault, NodeView[] Others)> MakeAsync(FaultSpec spec)
     {
-        if (wish.Fault.Kind.NeedsOwner)
+        if (spec.Fault.Kind.NeedsOwner)
         {
-            RequireOwner(wish.Fault.Kind.Name);
+            RequireOwner(spec.Fault.Kind.Name);
         }
 
-        var fault = lab.Faults.Begin(wish.Fault, wish.Lasts) ?? throw new ProblemException(
+        var fault = lab.Faults.Begin(spec.Fault, spec.Duration) ?? throw new ProblemException(
             Problem.FaultRefused,
             $"Faults: at most {LabLimits.FaultsMax} can be active at once. End one, or heal all.");
 
         // Nodes that are about to be killed or paused are notified when they return.
-        var others = await lab.News.TellAllAsync(LabLimits.TellMax, fault.Kind.NeedsOwner ? fault.Nodes : null)
+        var others = await lab.Gossip
+            .NotifyAllAsync(LabLimits.NotifyTimeout, fault.Kind.NeedsOwner ? fault.Nodes : null)
             .ConfigureAwait(false);
         await lab.SettleAsync().ConfigureAwait(false);
         return (fault, others);
@@ -257,19 +258,19 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
 
     private async Task BreakNodeAsync(HttpContext http, string name, FaultKind kind, JsonDocument? document)
     {
-        var wish = FaultWish.ReadOn(name, kind, document?.RootElement, OwnerOf(http));
-        var (fault, others) = await MakeAsync(wish).ConfigureAwait(false);
+        var spec = FaultSpec.ReadOn(name, kind, document?.RootElement, OwnerOf(http));
+        var (fault, others) = await MakeAsync(spec).ConfigureAwait(false);
         AskOwner(http, fault);
-        await AnswerTreatedAsync(http, fault.Id, others, StatusOf(fault)).ConfigureAwait(false);
+        await RespondToActionAsync(http, fault.Id, others, StatusOf(fault)).ConfigureAwait(false);
     }
 
-    private async Task MendNodeAsync(HttpContext http, string name, string action, JsonDocument? document)
+    private async Task RecoverNodeAsync(HttpContext http, string name, string action, JsonDocument? document)
     {
-        var wish = FaultWish.ReadOn(name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
+        var spec = FaultSpec.ReadOn(name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
         if (action != "start")
         {
             RequireOwner(action);
-            lab.Owner.Ask(action, name, wish.Fault.Owner);
+            lab.Owner.Ask(action, name, spec.Fault.Owner);
         }
 
         var others = await lab.ReleaseAsync(name, fault => action switch
@@ -280,7 +281,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
         }).ConfigureAwait(false);
         await SettleAsync().ConfigureAwait(false);
         var status = action == "start" ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
-        await AnswerTreatedAsync(http, fault: null, others, status).ConfigureAwait(false);
+        await RespondToActionAsync(http, fault: null, others, status).ConfigureAwait(false);
     }
 
     private async Task SettleAsync()
@@ -296,7 +297,7 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         if (name != lab.Name)
         {
-            await lab.News.PassOnAsync(name, target.Path.ToString()).ConfigureAwait(false);
+            await lab.Gossip.ForwardAsync(name, target.Path.ToString()).ConfigureAwait(false);
         }
         else if (!lab.Campaign(skipsPreVote, out var role))
         {
@@ -304,12 +305,12 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
                 Problem.FaultRefused, $"{name}: expected a node with a running election timer, found {role}.");
         }
 
-        await AnswerTreatedAsync(http, fault: null, [], StatusCodes.Status200OK).ConfigureAwait(false);
+        await RespondToActionAsync(http, fault: null, [], StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
     private void RequireOwner(string action)
     {
-        if (!lab.Owner.IsThere)
+        if (!lab.Owner.IsAvailable)
         {
             throw new ProblemException(
                 Problem.FaultRefused,
@@ -321,17 +322,18 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     private static int StatusOf(Fault fault) =>
         fault.Kind.NeedsOwner ? StatusCodes.Status202Accepted : StatusCodes.Status200OK;
 
-    private static Task AnswerOkAsync(HttpContext http) =>
+    private static Task RespondOkAsync(HttpContext http) =>
         JsonResponse.SendAsync(http, new JsonObject { ["ok"] = true });
 
-    private static Task AnswerTreatedAsync(HttpContext http, string? fault, NodeView[] others, int status) =>
-        AnswerAsync(http, new JsonObject { ["ok"] = true, ["fault"] = fault }, others, status);
+    private static Task RespondToActionAsync(HttpContext http, string? fault, NodeView[] others, int status) =>
+        RespondAsync(http, new JsonObject { ["ok"] = true, ["fault"] = fault }, others, status);
 
-    private static Task AnswerEndedAsync(HttpContext http, IEnumerable<Fault> ended, NodeView[] others) => AnswerAsync(
-        http, new JsonObject { ["ended"] = new JsonArray([.. ended.Select(fault => fault.Id)]) }, others,
-        StatusCodes.Status200OK);
+    private static Task RespondEndedAsync(HttpContext http, IEnumerable<Fault> ended, NodeView[] others) =>
+        RespondAsync(
+            http, new JsonObject { ["ended"] = new JsonArray([.. ended.Select(fault => fault.Id)]) }, others,
+            StatusCodes.Status200OK);
 
-    private static Task AnswerAsync(HttpContext http, object result, NodeView[] others, int status)
+    private static Task RespondAsync(HttpContext http, object result, NodeView[] others, int status)
     {
         var delivery = new LabDelivery([.. others.Where(node => !node.IsUp).Select(node => node.Name)]);
         return JsonResponse.SendAsync(http, ServerJson.ToObject(result, delivery), status);

@@ -8,7 +8,7 @@ namespace Kvorum.Server.Lab;
 /// </summary>
 internal sealed class ProcessOwner(Action<string>? ask)
 {
-    public bool IsThere => ask is not null;
+    public bool IsAvailable => ask is not null;
 
     /// <summary>Requests the pause or kill that a fault needs, if any.</summary>
     public void Do(Fault fault)

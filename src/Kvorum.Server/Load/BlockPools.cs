@@ -51,7 +51,7 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     /// <summary>
     /// Whether the large blocks rented for rows and responses are below their limit, which equals the stock's size.
     /// </summary>
-    public static bool HasRoom(MemoryPool<byte> pool) => pool is StreamPool { HasRoom: true };
+    public static bool HasSpace(MemoryPool<byte> pool) => pool is StreamPool { HasSpace: true };
 
     public MemoryPool<byte> Create(MemoryPoolOptions? options = null) => new SocketPool(this);
 
@@ -98,7 +98,7 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
         /// </summary>
         public override int MaxBufferSize => StockBlockBytes;
 
-        public bool HasRoom => Volatile.Read(ref pools._responseBytesLeft) > 0;
+        public bool HasSpace => Volatile.Read(ref pools._responseBytesLeft) > 0;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
         {

@@ -245,13 +245,13 @@ internal sealed class ConnectionBudget
 
         // History leaves room for a budget of large payloads, and for the clients to double until it has given way.
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
-        node.SharedMemory.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
+        node.MemoryArbiter.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
 
     /// <summary>Closes connections when the container is nearly full. TLS buffers grow outside the heap.</summary>
     private void FitContainer()
     {
-        var bytes = _hasTls ? _container.MakeRoom(LentBytes) : 0;
+        var bytes = _hasTls ? _container.ReclaimMemory(LentBytes) : 0;
         if (bytes > 0)
         {
             _connections.Free(Math.Min(bytes, LentBytes) - _connections.ClosingBytes, LastingBytesOf);

@@ -26,8 +26,8 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
 
     public override int MaxBufferSize => pool.MaxBufferSize;
 
-    /// <inheritdoc cref="BlockPools.HasRoom"/>
-    public bool HasRoom => BlockPools.HasRoom(pool);
+    /// <inheritdoc cref="BlockPools.HasSpace"/>
+    public bool HasSpace => BlockPools.HasSpace(pool);
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {

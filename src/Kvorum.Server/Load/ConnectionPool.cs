@@ -25,7 +25,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
 
     private long _lastNumber;
     private long _closingBytes;
-    private volatile int _room = int.MaxValue;
+    private volatile int _capacity = int.MaxValue;
     private string _shortage = "";
 
     /// <summary>How many connections may exceed <see cref="LastingMax"/>, because they opened before it fell.</summary>
@@ -44,9 +44,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     public int LastingMax => Math.Max(0, CountMax - (2 * ReserveCount));
 
     /// <summary>There is room for fewer connections than the web server allows.</summary>
-    public bool IsReduced => _room < countMax;
+    public bool IsReduced => _capacity < countMax;
 
-    private int CountMax => Math.Min(_room, countMax);
+    private int CountMax => Math.Min(_capacity, countMax);
 
     /// <summary>The size of each of two reserves: one for temporary connections, and one for users.</summary>
     private int ReserveCount => Math.Max(CountMax / 40, Math.Clamp(CountMax / 16, 1, 8));
@@ -72,12 +72,12 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     /// temporary places remain, so a snapshot's files or a peer's connections close none.
     /// </summary>
     /// <param name="shortage">Names that resource in refusals.</param>
-    public void Resize(int room, string shortage)
+    public void Resize(int capacity, string shortage)
     {
         lock (_lock)
         {
             var kept = Math.Min(_lasting.Count, LastingMax + _tolerated);
-            (_room, _shortage) = (room, shortage);
+            (_capacity, _shortage) = (capacity, shortage);
             _tolerated = Math.Clamp(kept - LastingMax, 0, ReserveCount * 3 / 2);
         }
     }
@@ -185,10 +185,10 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     private bool TryKeep(OpenConnection connection)
     {
         var owner = connection.Owner;
-        var hasPlace = _lasting.Count < LastingMax
+        var hasSlot = _lasting.Count < LastingMax
             || (_lasting.Count < LastingMax + ReserveCount && budget.MayUseReserve(Pool.Connections, owner));
-        connection.Shortage = hasPlace ? null : CountShortage;
-        return hasPlace && budget.TryReserve(MemoryUse.Connections, connection.Bytes, owner)
+        connection.Shortage = hasSlot ? null : CountShortage;
+        return hasSlot && budget.TryReserve(MemoryUse.Connections, connection.Bytes, owner)
             && _lasting.Add(connection);
     }
 
@@ -203,7 +203,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
                 return connection;
             }
 
-            displaced = LeastDeserving();
+            displaced = ChooseTemporaryToClose();
             _temporary.Remove(displaced);
             _displaced.Add(displaced);
         }
@@ -215,7 +215,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
 
     /// <summary>Picks a connection whose user found no room, or else the oldest from the busiest address.</summary>
     /// <remarks>Closing silent connections first would hit root during its TLS handshake.</remarks>
-    private OpenConnection LeastDeserving() => _temporary.Find(other => other.Owner.Rank is Rank.User)
+    private OpenConnection ChooseTemporaryToClose() => _temporary.Find(other => other.Owner.Rank is Rank.User)
         ?? _temporary.GroupBy(other => other.Source).OrderByDescending(source => source.Count()).First().First();
 
     private void Close(OpenConnection? connection)

@@ -31,7 +31,7 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     /// </summary>
     /// <param name="lentBytes">What connections hold beyond the budget.</param>
     /// <returns>The bytes still to free to reach five sixths of the threshold; 0 if no collection ran.</returns>
-    public long MakeRoom(long lentBytes)
+    public long ReclaimMemory(long lentBytes)
     {
         // The memory of closed connections stays resident until the next collection.
         var closedBytes = Math.Max(0, _lentBytes - lentBytes);

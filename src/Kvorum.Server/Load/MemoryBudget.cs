@@ -128,7 +128,7 @@ internal sealed class MemoryBudget
         TaskCompletionSource demand = new(TaskCreationOptions.RunContinuationsAsynchronously);
         // A full fence: a concurrent reservation either sees the new task or is seen by the check below.
         Interlocked.Exchange(ref _demand, demand);
-        NoteDemand();
+        SignalDemand();
         return demand.Task;
     }
 
@@ -259,7 +259,7 @@ internal sealed class MemoryBudget
     private long RequestBytesMax(long waitingBytes) => Math.Clamp(
         FreeBytes - _size.BufferBytes, RequestBytesMin, BytesMax + BurstBytes + Math.Min(waitingBytes, 3 * BurstBytes));
 
-    private void NoteDemand()
+    private void SignalDemand()
     {
         if (_demand is { Task.IsCompleted: false } demand && !IsIdle)
         {
@@ -287,7 +287,7 @@ internal sealed class MemoryBudget
             if (Interlocked.CompareExchange(ref _bytes[(int)use], used + bytes, used) == used)
             {
                 tenant.Add(use, bytes);
-                NoteDemand();
+                SignalDemand();
                 return true;
             }
         }

@@ -144,7 +144,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// <param name="bytes">With its framing.</param>
     /// <returns>False if the request must wait until its response has been read.</returns>
     public bool TryBufferResponse(int bytes) => bytes <= MemoryCosts.IncludedBytes
-        || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasRoom is true && Response.TryGrow(bytes));
+        || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasSpace is true && Response.TryGrow(bytes));
 
     public void ReleaseResponse() => _response?.Shrink(0);
 

@@ -27,7 +27,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
     public void CountWait(LoadResource resource, string user)
     {
         Interlocked.Increment(ref _waits[(int)resource]);
-        Note(new Kind(resource, user, IsRefusal: false, Quota: null), quota: null);
+        Record(new Kind(resource, user, IsRefusal: false, Quota: null), quota: null);
     }
 
     /// <summary>Counts a refusal under the quota or the cause that its exception names.</summary>
@@ -39,7 +39,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
     {
         Interlocked.Increment(ref _refusals[(int)resource]);
         (QuotaResource, string)? subject = quota is null ? null : (quota.Resource, quota.Subject);
-        Note(new Kind(resource, user, IsRefusal: true, subject, cause), quota);
+        Record(new Kind(resource, user, IsRefusal: true, subject, cause), quota);
     }
 
     /// <summary>One sentence for each resource and user of the last minute, refusals first.</summary>
@@ -80,7 +80,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
         return $"{user} {outcome} {times} (resource '{NameOf(kind.Resource)}'): {cause}.";
     }
 
-    private void Note(Kind kind, QuotaExcess? quota)
+    private void Record(Kind kind, QuotaExcess? quota)
     {
         string line;
         lock (_lock)

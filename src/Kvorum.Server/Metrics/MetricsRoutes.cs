@@ -7,9 +7,9 @@ namespace Kvorum.Server;
 internal static class MetricsRoutes
 {
     public static FixedRoute Of(ServerContext context, StatusSources sources, Func<SelfReport> health) =>
-        new("/metrics", request => AnswerAsync(request, context, sources, health()));
+        new("/metrics", request => RespondAsync(request, context, sources, health()));
 
-    private static async Task AnswerAsync(
+    private static async Task RespondAsync(
         HttpContext request, ServerContext context, StatusSources sources, SelfReport health)
     {
         request.Response.ContentType = PrometheusWriter.ContentType;

@@ -24,7 +24,7 @@ internal static class QuotaMetrics
             .Concat(quotas.Users.SelectMany(quota => SeriesOf(quota, limit =>
                 quota.User.Length == 0 ? null : (users.GetValueOrDefault(quota.User) ?? new(quota.User)).Of(limit))))
             .OrderByDescending(series => (series.Used ?? 0) / Math.Max(1, series.Max)).ToList();
-        var room = CharactersMax;
+        var charactersLeft = CharactersMax;
         var shown = all.Select(series => (Series: series, Label: LabelOf(series.Quota)))
             .TakeWhile(one => TryReserve(one.Label.Length))
             .ToLookup(one => one.Series.Quota is PrefixQuota ? "prefix" : "user");
@@ -39,8 +39,8 @@ internal static class QuotaMetrics
 
         bool TryReserve(int labelLength)
         {
-            room -= 2 * (SampleCharacters + labelLength); // One sample for the limit, and one for the use.
-            return room >= 0;
+            charactersLeft -= 2 * (SampleCharacters + labelLength); // One sample for the limit, and one for the use.
+            return charactersLeft >= 0;
         }
 
         void Family(string kind, string name, string help, Func<Series, double?> valueOf)

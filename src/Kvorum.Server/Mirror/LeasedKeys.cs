@@ -30,7 +30,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
         (kvorum.LeaseSecondsLeft(lease) * 1_000) + (long)MirrorLimits.LeaseGrace.TotalMilliseconds;
 
     /// <summary>Records a key's lease. Pass 0 if the key has no lease or was deleted.</summary>
-    public void Note(byte[] key, long lease)
+    public void Record(byte[] key, long lease)
     {
         if (_leases.TryGetValue(key, out var former))
         {
@@ -83,7 +83,7 @@ internal sealed class LeasedKeys(IKvorum kvorum, TimeProvider time)
     }
 
     /// <summary>Marks every TTL as due for extension, because the values in Redis are unknown.</summary>
-    public void Distrust()
+    public void MarkAllDue()
     {
         _due.Clear();
         foreach (var lease in _keys.Values)

@@ -7,10 +7,10 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
     public MirrorState State { get; } = state;
 
     /// <summary>Whether the mirror can simply restart, rather than wait for a problem to be fixed.</summary>
-    public bool IsBeginning { get; init; }
+    public bool IsRestart { get; init; }
 
     /// <summary>Whether the mirror cannot resume from its revision, so that all keys must be rewritten.</summary>
-    public bool LostPlace { get; init; }
+    public bool NeedsResync { get; init; }
 
     /// <summary>Explains an error response of Redis.</summary>
     public static MirrorException OfRedis(string error, string rejected = "a command")

@@ -32,7 +32,7 @@ internal static class MirrorLimits
     public const int PipelinedRequestsMax = 2_048;
 
     /// <summary>The timeout for connecting, and for each socket read or write.</summary>
-    public static readonly TimeSpan AnswerMax = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The initial retry delay, which doubles up to <see cref="PauseMax"/>.</summary>
     public static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(200);
@@ -40,7 +40,7 @@ internal static class MirrorLimits
     public static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
     /// <summary>The interval for checking TTLs, and for updating the log index while no key changes.</summary>
-    public static readonly TimeSpan TendInterval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan MaintenanceInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The interval at which an idle mirror refreshes its liveness key.</summary>
     public static readonly TimeSpan AliveInterval = TimeSpan.FromSeconds(1);

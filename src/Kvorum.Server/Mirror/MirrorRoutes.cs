@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>Asks for a comparison of the mirror with its node: <c>POST /v1/mirror/compare</c>.</summary>
-internal sealed class MirrorRoutes(MirrorBoard? mirror)
+internal sealed class MirrorRoutes(MirrorStatusPublisher? mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];
 

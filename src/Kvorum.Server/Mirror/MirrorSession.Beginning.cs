@@ -15,24 +15,25 @@ internal sealed partial class MirrorSession
     private string ClusterId => $"{_kvorum.Status.ClusterId:x16}";
 
     /// <summary>Reads the mirror's metadata, and starts to WATCH the session key.</summary>
-    private async Task<Found> LookAsync(CancellationToken cancel)
+    private async Task<MirrorMetadata> ReadMetadataAsync(CancellationToken cancel)
     {
         _requests.Clear();
         Add("WATCH", _keys.Session);
         Add("MGET", _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
-        var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        ThrowIfRejected(answers);
-        var notes = answers[1].Items.Select(note => note.IsNull ? null : note.Text).ToList();
-        var session = answers[1].Items[1] is { IsNull: false } token ? token.Bytes.ToArray() : null;
-        _ = long.TryParse(notes[3] ?? notes[4], NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
-        return new Found(notes[0], session, notes[2], revision, notes[5]);
+        var responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
+        ThrowIfRejected(responses);
+        var metadata = responses[1].Items.Select(item => item.IsNull ? null : item.Text).ToList();
+        var session = responses[1].Items[1] is { IsNull: false } token ? token.Bytes.ToArray() : null;
+        _ = long.TryParse(
+            metadata[3] ?? metadata[4], NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
+        return new MirrorMetadata(metadata[0], session, metadata[2], revision, metadata[5]);
     }
 
     /// <summary>
     /// Throws if another node mirrors here or, without takeover, if Redis holds foreign data. A mistyped URL must not
     /// delete that data.
     /// </summary>
-    private async Task RequireOwnAsync(Found found, CancellationToken cancel)
+    private async Task RequireOwnAsync(MirrorMetadata found, CancellationToken cancel)
     {
         var self = Encoding.UTF8.GetString(Self());
         if (found.Alive is { } other && other != self)
@@ -59,12 +60,12 @@ internal sealed partial class MirrorSession
         if (found.Cluster is null && (found.Node ?? found.Alive) != self
             && await FindForeignAsync(found, cancel).ConfigureAwait(false) is { } key)
         {
-            var place = _keys.HasPrefix
+            var scope = _keys.HasPrefix
                 ? $"keys that begin with '{_target.Prefix}'"
                 : $"keys in database {_target.Database}";
             throw new MirrorException(
                 MirrorState.Refused,
-                $"found existing {place}, such as '{TypedText.Excerpt(key)}'. Nothing was changed. Use an empty "
+                $"found existing {scope}, such as '{UserInputText.Excerpt(key)}'. Nothing was changed. Use an empty "
                     + "database (/1) or an unused ?prefix=, or set takeover=true in the URL to delete those keys");
         }
     }
@@ -73,12 +74,12 @@ internal sealed partial class MirrorSession
     private async Task LookForEvictionAsync(CancellationToken cancel)
     {
         var policy = (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).EvictionPolicy;
-        if (policy is not null && policy != _board.Current.EvictionPolicy)
+        if (policy is not null && policy != _publisher.Current.EvictionPolicy)
         {
             _logger.MirrorMayBeEvicted(_target.ToString(), policy);
         }
 
-        _board.Update(status => status with { EvictionPolicy = policy });
+        _publisher.Update(status => status with { EvictionPolicy = policy });
     }
 
     /// <summary>
@@ -88,7 +89,7 @@ internal sealed partial class MirrorSession
     /// A mirror whose metadata was evicted may hold keys that the cluster has since deleted. It is accepted if most of
     /// its keys are still in the store.
     /// </remarks>
-    private async Task<string?> FindForeignAsync(Found found, CancellationToken cancel)
+    private async Task<string?> FindForeignAsync(MirrorMetadata found, CancellationToken cancel)
     {
         var isClaimed = _claim.IsMade();
         var mayBeRemnant = (found.Node ?? found.Alive) is null && (found.Session is not null || found.Revision > 0
@@ -107,9 +108,9 @@ internal sealed partial class MirrorSession
             using var view = _kvorum.OpenView();
             foreach (var name in names)
             {
-                var isNote = _keys.IsOwn(name);
-                var isKnown = isNote || view.TryGet(_keys.KeyOf(name), view.Revision, out _);
-                knownSurplus += isNote ? 0 : isKnown ? 1 : -1;
+                var isMetadata = _keys.IsOwn(name);
+                var isKnown = isMetadata || view.TryGet(_keys.KeyOf(name), view.Revision, out _);
+                knownSurplus += isMetadata ? 0 : isKnown ? 1 : -1;
                 foreign ??= isKnown ? null : Encoding.UTF8.GetString(name);
                 if (!mayBeRemnant && !(isClaimed && isKnown))
                 {
@@ -123,7 +124,7 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>Whether Redis holds a revision of this cluster from which the history can be replayed.</summary>
-    private async Task<bool> CanContinueAsync(Found found, CancellationToken cancel)
+    private async Task<bool> CanContinueAsync(MirrorMetadata found, CancellationToken cancel)
     {
         // Also require the local claim: a recreated cluster has the same id, but has not written this mirror.
         if (found.Revision == 0 || found.Cluster != ClusterId || !_claim.IsMade())
@@ -148,28 +149,28 @@ internal sealed partial class MirrorSession
     /// Resumes at the revision stored in Redis. No TTL was extended during the pause, so Redis may have expired keys
     /// with live leases. The mirror is incomplete until they are rewritten.
     /// </summary>
-    private async Task ContinueAsync(Found found, CancellationToken cancel)
+    private async Task ContinueAsync(MirrorMetadata found, CancellationToken cancel)
     {
         _revision = found.Revision;
-        _isWhole = _leased is { IsComplete: true, IsEmpty: true };
+        _isComplete = _leased is { IsComplete: true, IsEmpty: true };
         _sweep = Sweep.Leases;
         await ClaimAsync(cancel).ConfigureAwait(false);
         Begin();
-        if (!_isWhole)
+        if (!_isComplete)
         {
             Add("DEL", _keys.Revision, _keys.AppliedIndex, _keys.StateHash);
         }
 
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false); // Fails if Redis is still full.
+        await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false); // Fails if Redis is still full.
         _logger.MirrorContinues(_target.ToString(), _revision);
         if (!_leased.IsComplete)
         {
-            _board.Update(status => status with { State = MirrorState.Filling, Problem = null });
+            _publisher.Update(status => status with { State = MirrorState.Filling, Problem = null });
             return;
         }
 
-        _leased.Distrust();
-        while (await PutOffEndsAsync(cancel).ConfigureAwait(false))
+        _leased.MarkAllDue();
+        while (await ExtendTtlsAsync(cancel).ConfigureAwait(false))
         {
         }
 
@@ -182,7 +183,7 @@ internal sealed partial class MirrorSession
     /// </summary>
     private async Task BeginFillingAsync(CancellationToken cancel)
     {
-        _board.Update(status => status with
+        _publisher.Update(status => status with
         {
             State = MirrorState.Filling,
             Problem = null,
@@ -195,7 +196,7 @@ internal sealed partial class MirrorSession
         _revision = _kvorum.Revision;
         Begin();
         Add("DEL", _keys.Revision, _keys.UnleasedRevision, _keys.AppliedIndex, _keys.StateHash);
-        await CommitAsync(withNotes: false, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: false, cancel).ConfigureAwait(false);
 
         var removed = 0L;
         var cursor = "0";
@@ -223,7 +224,7 @@ internal sealed partial class MirrorSession
         }
 
         Begin();
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
     }
 
     /// <summary>The mirror's metadata as found in Redis.</summary>
@@ -232,5 +233,5 @@ internal sealed partial class MirrorSession
     /// <param name="Revision">
     /// The mirror's revision, which leased keys may not have reached; 0 if the mirror is incomplete.
     /// </param>
-    private sealed record Found(string? Cluster, byte[]? Session, string? Alive, long Revision, string? Node);
+    private sealed record MirrorMetadata(string? Cluster, byte[]? Session, string? Alive, long Revision, string? Node);
 }

@@ -21,7 +21,7 @@ internal sealed partial class MirrorSession
     private long _sweptSince;
     private long _progressAt;
     private long _comparedAt;
-    private long _answers;
+    private long _comparisonNumber;
     private long _compared;
     private long _repaired;
     private long _removed;
@@ -51,7 +51,8 @@ internal sealed partial class MirrorSession
     {
         switch (_sweep)
         {
-            case Sweep.None when _board.Asked > _answers || _time.GetElapsedTime(_comparedAt) >= _compareInterval:
+            case Sweep.None when _publisher.RequestedComparisons > _comparisonNumber
+                || _time.GetElapsedTime(_comparedAt) >= _compareInterval:
                 BeginComparing();
                 return true;
             case Sweep.None:
@@ -78,7 +79,7 @@ internal sealed partial class MirrorSession
 
     private void BeginComparing()
     {
-        _answers = _board.Asked;
+        _comparisonNumber = _publisher.RequestedComparisons;
         _compared = 0;
         _repaired = 0;
         _removed = 0;
@@ -111,8 +112,8 @@ internal sealed partial class MirrorSession
                 Write(row, isDelete: false);
             }
 
-            await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
-            TellProgress(page.Rows.Count);
+            await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
+            ReportProgress(page.Rows.Count);
         }
 
         if (page.Next is not null)
@@ -133,45 +134,45 @@ internal sealed partial class MirrorSession
         switch (ended)
         {
             case Sweep.Fill:
-                _isWhole = _leased.IsComplete = true;
+                _isComplete = _leased.IsComplete = true;
                 Begin();
-                await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+                await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
                 _comparedAt = _time.GetTimestamp();
-                _board.Update(status => status with { Resynchronisations = status.Resynchronisations + 1 });
+                _publisher.Update(status => status with { Resynchronisations = status.Resynchronisations + 1 });
                 _logger.MirrorIsWhole(
-                    _target.ToString(), Counted.Keys(_board.Current.KeysFilled), _revision,
+                    _target.ToString(), Counted.Keys(_publisher.Current.KeysFilled), _revision,
                     _time.GetElapsedTime(_sweptSince).TotalSeconds);
                 break;
             case Sweep.Compare:
                 _comparedAt = _time.GetTimestamp();
                 var found = new MirrorComparison(
-                    _answers, _compared, _repaired, _removed, _revision, _time.GetUtcNow());
+                    _comparisonNumber, _compared, _repaired, _removed, _revision, _time.GetUtcNow());
                 await LookForEvictionAsync(cancel).ConfigureAwait(false);
-                _board.Update(status => status with { LastComparison = found });
+                _publisher.Update(status => status with { LastComparison = found });
                 break;
             default:
-                _isWhole = _leased.IsComplete = true;
+                _isComplete = _leased.IsComplete = true;
                 Begin();
                 Add("DEL", _keys.UnleasedRevision);
-                await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+                await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
                 BeginComparing(); // Redis may have been changed while this node was disconnected.
                 break;
         }
     }
 
-    private void TellProgress(int keys)
+    private void ReportProgress(int keys)
     {
         if (_sweep is not Sweep.Fill)
         {
             return;
         }
 
-        _board.Update(status => status with { KeysFilled = status.KeysFilled + keys });
+        _publisher.Update(status => status with { KeysFilled = status.KeysFilled + keys });
         if (_time.GetElapsedTime(_progressAt) >= MirrorLimits.ProgressInterval)
         {
             _progressAt = _time.GetTimestamp();
             _logger.MirrorProgress(
-                _target.ToString(), _board.Current.KeysFilled, Counted.Keys(_kvorum.Status.KeyCount));
+                _target.ToString(), _publisher.Current.KeysFilled, Counted.Keys(_kvorum.Status.KeyCount));
         }
     }
 
@@ -205,13 +206,13 @@ internal sealed partial class MirrorSession
             Add("EXISTS", _keys.Of(rows[i].Key)); // GETRANGE cannot distinguish a missing key from an empty value.
         }
 
-        var answers = await AskForValuesAsync(cancel).ConfigureAwait(false);
-        var missing = empty.Where((_, at) => answers[rows.Count + at].Integer == 0).ToHashSet();
+        var responses = await AskForValuesAsync(cancel).ConfigureAwait(false);
+        var missing = empty.Where((_, at) => responses[rows.Count + at].Integer == 0).ToHashSet();
         _compared += rows.Count;
         int[] wrong =
         [
             .. Enumerable.Range(0, rows.Count)
-                .Where(i => missing.Contains(i) || !IsSame(rows[i], lists[i], answers[i])),
+                .Where(i => missing.Contains(i) || !IsSame(rows[i], lists[i], responses[i])),
         ];
         if (wrong.Length == 0)
         {
@@ -224,12 +225,12 @@ internal sealed partial class MirrorSession
             Write(rows[i], isDelete: false);
         }
 
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
         _repaired += wrong.Length;
-        _board.Update(status => status with { Repaired = status.Repaired + wrong.Length });
+        _publisher.Update(status => status with { Repaired = status.Repaired + wrong.Length });
         _logger.MirrorRepaired(
             _target.ToString(), Counted.Keys(wrong.Length),
-            TypedText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)), WordsFor(answers[wrong[0]]));
+            UserInputText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)), WordsFor(responses[wrong[0]]));
     }
 
     private async Task<IReadOnlyList<RespValue>> AskForValuesAsync(CancellationToken cancel)
@@ -241,7 +242,7 @@ internal sealed partial class MirrorSession
         catch (RespException error)
         {
             // A single list item can still be too large. A full resynchronisation overwrites it without reading it.
-            throw LostPlace($"another client wrote a value that is too large to be compared ({error.Message})");
+            throw ResyncNeeded($"another client wrote a value that is too large to be compared ({error.Message})");
         }
     }
 
@@ -286,13 +287,13 @@ internal sealed partial class MirrorSession
 
         Begin();
         Add("DEL", [.. foreign]);
-        await CommitAsync(withNotes: false, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: false, cancel).ConfigureAwait(false);
         if (_sweep is Sweep.Foreign)
         {
-            _board.Update(status => status with { Removed = status.Removed + foreign.Count });
+            _publisher.Update(status => status with { Removed = status.Removed + foreign.Count });
             _logger.MirrorRemoved(
                 _target.ToString(), Counted.Keys(foreign.Count),
-                TypedText.Excerpt(Encoding.UTF8.GetString(foreign[0])));
+                UserInputText.Excerpt(Encoding.UTF8.GetString(foreign[0])));
         }
 
         return (next, foreign.Count);

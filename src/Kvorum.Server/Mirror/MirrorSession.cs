@@ -24,7 +24,7 @@ internal sealed partial class MirrorSession
     private readonly MirrorTarget _target;
     private readonly MirrorKeys _keys;
     private readonly IKvorum _kvorum;
-    private readonly MirrorBoard _board;
+    private readonly MirrorStatusPublisher _publisher;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly TimeSpan _compareInterval;
@@ -32,7 +32,7 @@ internal sealed partial class MirrorSession
     private readonly MirrorClaim _claim;
     private readonly RedisConnection _connection;
     private readonly List<RedisRequest> _requests = [];
-    private readonly SemaphoreSlim _told = new(0);
+    private readonly SemaphoreSlim _eventsReady = new(0);
     private readonly LeasedKeys _leased;
 
     /// <summary>The events taken from the watcher. Those before <see cref="_nextEvent"/> have been written.</summary>
@@ -49,21 +49,21 @@ internal sealed partial class MirrorSession
     /// <summary>The revision that Redis has reached, except for keys that a sweep has yet to write.</summary>
     private long _revision;
 
-    private ulong _notedIndex;
-    private bool _isWhole;
-    private long _tendedAt;
-    private long _saidAliveAt;
+    private ulong _recordedIndex;
+    private bool _isComplete;
+    private long _maintainedAt;
+    private long _aliveWrittenAt;
 
     /// <param name="token">This process's session token, which stays the same across reconnections.</param>
     /// <param name="leased">The leased keys, carried over from earlier sessions.</param>
     public MirrorSession(
-        MirrorTarget target, IKvorum kvorum, MirrorBoard board, byte[] token, MirrorClaim claim, LeasedKeys leased,
-        TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
+        MirrorTarget target, IKvorum kvorum, MirrorStatusPublisher publisher, byte[] token, MirrorClaim claim,
+        LeasedKeys leased, TimeSpan compareInterval, ILogger logger, TimeProvider time, RedisConnection connection)
     {
         _target = target;
         _keys = new MirrorKeys(target.Prefix);
         _kvorum = kvorum;
-        _board = board;
+        _publisher = publisher;
         _token = token;
         _claim = claim;
         _compareInterval = compareInterval;
@@ -80,7 +80,7 @@ internal sealed partial class MirrorSession
     /// </param>
     public async Task RunAsync(bool mustFill, StoreSize? size, CancellationToken cancel)
     {
-        var found = await LookAsync(cancel).ConfigureAwait(false);
+        var found = await ReadMetadataAsync(cancel).ConfigureAwait(false);
         await RequireOwnAsync(found, cancel).ConfigureAwait(false);
         await LookForEvictionAsync(cancel).ConfigureAwait(false);
         _fence = found.Session;
@@ -98,21 +98,21 @@ internal sealed partial class MirrorSession
         {
             HistoryBytesMax = MirrorLimits.HistoryBytesMax,
         };
-        using var watcher = _kvorum.Watch(all, _ => _told.Release());
+        using var watcher = _kvorum.Watch(all, _ => _eventsReady.Release());
         while (true)
         {
             cancel.ThrowIfCancellationRequested();
             var isBusy = await FollowAsync(watcher, cancel).ConfigureAwait(false);
             isBusy |= await SweepAsync(cancel).ConfigureAwait(false);
-            isBusy |= await TendAsync(cancel).ConfigureAwait(false);
-            if (_isWhole && _board.Current.State is not MirrorState.Following)
+            isBusy |= await MaintainAsync(cancel).ConfigureAwait(false);
+            if (_isComplete && _publisher.Current.State is not MirrorState.Following)
             {
-                _board.Update(status => status with { State = MirrorState.Following, Problem = null });
+                _publisher.Update(status => status with { State = MirrorState.Following, Problem = null });
             }
 
-            if (!isBusy && await _told.WaitAsync(MirrorLimits.TendInterval, cancel).ConfigureAwait(false))
+            if (!isBusy && await _eventsReady.WaitAsync(MirrorLimits.MaintenanceInterval, cancel).ConfigureAwait(false))
             {
-                _told.Release(); // Put the signal back for FollowAsync, which polls it.
+                _eventsReady.Release(); // Put the signal back for FollowAsync, which polls it.
             }
         }
     }
@@ -122,7 +122,7 @@ internal sealed partial class MirrorSession
     private async Task<bool> FollowAsync(Watcher watcher, CancellationToken cancel)
     {
         if (_nextEvent == _events.Count
-            && !(await _told.WaitAsync(0, cancel).ConfigureAwait(false) && Take(watcher)))
+            && !(await _eventsReady.WaitAsync(0, cancel).ConfigureAwait(false) && Take(watcher)))
         {
             return false;
         }
@@ -141,7 +141,7 @@ internal sealed partial class MirrorSession
 
         _nextEvent = end;
         _revision = Math.Max(_events[end - 1].Revision, end == _events.Count ? _takenRevision : 0);
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
         return true;
     }
 
@@ -154,14 +154,14 @@ internal sealed partial class MirrorSession
         var progress = watcher.Take(_events);
         if (progress.CompactedRevision != 0)
         {
-            throw LostPlace($"history up to revision {progress.CompactedRevision} is compacted");
+            throw ResyncNeeded($"history up to revision {progress.CompactedRevision} is compacted");
         }
 
         // If new revisions arrive at least as fast as the history is read, the mirror can never catch up.
         if (progress.IsFromStore && progress.Revision < newest && _sweep is not Sweep.Fill
             && _kvorum.Revision - newest >= progress.Revision - _revision)
         {
-            throw LostPlace("writes arrive faster than the history can be read");
+            throw ResyncNeeded("writes arrive faster than the history can be read");
         }
 
         _takenRevision = progress.Revision;
@@ -188,27 +188,27 @@ internal sealed partial class MirrorSession
         return end;
     }
 
-    private static MirrorException LostPlace(string reason) => new(MirrorState.Filling, reason)
+    private static MirrorException ResyncNeeded(string reason) => new(MirrorState.Filling, reason)
     {
-        IsBeginning = true,
-        LostPlace = true,
+        IsRestart = true,
+        NeedsResync = true,
     };
 
     /// <summary>Does the periodic work: extends TTLs, and updates the log index and the liveness key.</summary>
     /// <returns>Whether there is more to do at once.</returns>
-    private async Task<bool> TendAsync(CancellationToken cancel)
+    private async Task<bool> MaintainAsync(CancellationToken cancel)
     {
-        if (!_leased.HasDue && _time.GetElapsedTime(_tendedAt) < MirrorLimits.TendInterval)
+        if (!_leased.HasDue && _time.GetElapsedTime(_maintainedAt) < MirrorLimits.MaintenanceInterval)
         {
             return false;
         }
 
-        _tendedAt = _time.GetTimestamp();
-        if (!await PutOffEndsAsync(cancel).ConfigureAwait(false)
-            && (NewIndex() is not null || _time.GetElapsedTime(_saidAliveAt) >= MirrorLimits.AliveInterval))
+        _maintainedAt = _time.GetTimestamp();
+        if (!await ExtendTtlsAsync(cancel).ConfigureAwait(false)
+            && (NewIndex() is not null || _time.GetElapsedTime(_aliveWrittenAt) >= MirrorLimits.AliveInterval))
         {
             Begin();
-            await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+            await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
         }
 
         return _leased.HasDue;
@@ -218,7 +218,7 @@ internal sealed partial class MirrorSession
     /// Extends the TTLs of a batch of leased keys, and rewrites those that have already expired in Redis.
     /// </summary>
     /// <returns>Whether any keys were due.</returns>
-    private async Task<bool> PutOffEndsAsync(CancellationToken cancel)
+    private async Task<bool> ExtendTtlsAsync(CancellationToken cancel)
     {
         var due = _leased.TakeDue();
         if (due.Count == 0)
@@ -232,8 +232,8 @@ internal sealed partial class MirrorSession
             Add("PEXPIRE", _keys.Of(key), milliseconds);
         }
 
-        var answers = await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
-        var gone = due.Where((_, i) => answers[i].Integer == 0).ToList();
+        var responses = await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
+        var gone = due.Where((_, i) => responses[i].Integer == 0).ToList();
         if (gone.Count == 0)
         {
             return true;
@@ -251,7 +251,7 @@ internal sealed partial class MirrorSession
             }
         }
 
-        await CommitAsync(withNotes: true, cancel).ConfigureAwait(false);
+        await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
         return true;
     }
 
@@ -267,7 +267,7 @@ internal sealed partial class MirrorSession
     private void Write(KeyValue row, bool isDelete)
     {
         var name = _keys.Of(row.Key);
-        _leased.Note(row.Key, isDelete ? 0 : row.Lease);
+        _leased.Record(row.Key, isDelete ? 0 : row.Lease);
         if (isDelete)
         {
             Add("DEL", name);
@@ -296,45 +296,45 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>Executes the transaction.</summary>
-    /// <param name="withNotes">
+    /// <param name="withMetadata">
     /// Whether to write the metadata too. False for pure deletions, which must work on a full server.
     /// </param>
     /// <returns>The responses to the transaction's commands.</returns>
     /// <exception cref="MirrorException">Redis is full, denied a command, or has another writer.</exception>
-    private async Task<IReadOnlyList<RespValue>> CommitAsync(bool withNotes, CancellationToken cancel)
+    private async Task<IReadOnlyList<RespValue>> CommitAsync(bool withMetadata, CancellationToken cancel)
     {
-        if (withNotes)
+        if (withMetadata)
         {
-            Note();
+            AddMetadata();
         }
 
         Add("EXEC");
         Add("WATCH", _keys.Session);
         Add("GET", _keys.Session);
-        var answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        if (answers[^3].IsNull && await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false))
+        var responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
+        if (responses[^3].IsNull && await WasEvictedAsync(responses[^1], cancel).ConfigureAwait(false))
         {
             // Retry. The evicted key is under WATCH again, so another writer would still be detected.
-            answers = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
+            responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
         }
 
-        var executed = answers[^3];
-        ThrowIfRejected(answers.Concat(executed.Items));
+        var executed = responses[^3];
+        ThrowIfRejected(responses.Concat(executed.Items));
         if (executed.IsNull
-            || !(IsFenced(answers[^1]) || await WasEvictedAsync(answers[^1], cancel).ConfigureAwait(false)))
+            || !(IsFenced(responses[^1]) || await WasEvictedAsync(responses[^1], cancel).ConfigureAwait(false)))
         {
             throw new MirrorException(
                 MirrorState.Connecting, "another client took over the mirror or flushed the database")
             {
-                IsBeginning = true,
+                IsRestart = true,
             };
         }
 
-        if (withNotes)
+        if (withMetadata)
         {
-            _board.Update(status => status with
+            _publisher.Update(status => status with
             {
-                Revision = _isWhole ? _revision : 0,
+                Revision = _isComplete ? _revision : 0,
                 Batches = status.Batches + 1,
             });
         }
@@ -371,14 +371,14 @@ internal sealed partial class MirrorSession
         return false;
     }
 
-    private void Note()
+    private void AddMetadata()
     {
         // These keys are written every time, because Redis may have evicted them.
         Add("MSET", _keys.Session, _token, _keys.Node, Self(), _keys.Cluster, ClusterId);
         _fence = _token;
-        _saidAliveAt = _time.GetTimestamp();
+        _aliveWrittenAt = _time.GetTimestamp();
         Add("SET", _keys.Alive, Self(), "PX", (long)MirrorLimits.AliveMax.TotalMilliseconds);
-        if (!_isWhole)
+        if (!_isComplete)
         {
             if (_sweep is Sweep.Leases)
             {
@@ -391,9 +391,9 @@ internal sealed partial class MirrorSession
         Add("SET", _keys.Revision, _revision);
         if (NewIndex() is { } status)
         {
-            _notedIndex = status.StateHashIndex;
-            Add("MSET", _keys.AppliedIndex, (long)_notedIndex, _keys.StateHash, $"{status.StateHash:x16}");
-            _board.Update(known => known with { AppliedIndex = _notedIndex, StateHash = status.StateHash });
+            _recordedIndex = status.StateHashIndex;
+            Add("MSET", _keys.AppliedIndex, (long)_recordedIndex, _keys.StateHash, $"{status.StateHash:x16}");
+            _publisher.Update(known => known with { AppliedIndex = _recordedIndex, StateHash = status.StateHash });
         }
     }
 
@@ -403,13 +403,13 @@ internal sealed partial class MirrorSession
     /// </summary>
     private NodeStatus? NewIndex()
     {
-        if (!_isWhole)
+        if (!_isComplete)
         {
             return null;
         }
 
         var status = _kvorum.Status;
-        return status.StateHashIndex > _notedIndex && status.Revision <= _revision ? status : null;
+        return status.StateHashIndex > _recordedIndex && status.Revision <= _revision ? status : null;
     }
 
     private bool IsFenced(RespValue session) =>

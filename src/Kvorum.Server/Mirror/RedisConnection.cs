@@ -173,14 +173,14 @@ internal sealed class RedisConnection : IDisposable
     private static async Task WithTimeoutAsync(Func<CancellationToken, ValueTask> work, CancellationToken cancel)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancel);
-        timeout.CancelAfter(MirrorLimits.AnswerMax);
+        timeout.CancelAfter(MirrorLimits.ResponseTimeout);
         try
         {
             await work(timeout.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
-            throw new TimeoutException($"no response within {MirrorLimits.AnswerMax.TotalSeconds} s");
+            throw new TimeoutException($"no response within {MirrorLimits.ResponseTimeout.TotalSeconds} s");
         }
     }
 }

@@ -16,14 +16,14 @@ internal sealed class RedisMirror(
     string dataPath, ILogger logger, TimeProvider time)
 {
     private readonly byte[] _token = RandomNumberGenerator.GetItems("0123456789abcdef"u8, 16);
-    private readonly RepeatedReason _reasons = new(time);
+    private readonly LogThrottle _reasons = new(time);
     private readonly LeasedKeys _leased = new(kvorum, time);
     private readonly StoreSize _size = new(kvorum, time);
     private readonly MirrorClaim _claim = new(dataPath, target, logger);
     private TimeSpan _pause = MirrorLimits.PauseMin;
     private bool _mustFill;
 
-    public MirrorBoard Board { get; } = new(target.ToString());
+    public MirrorStatusPublisher Publisher { get; } = new(target.ToString());
 
     /// <summary>Creates the configured mirror; null if there is none.</summary>
     public static RedisMirror? Of(ServerContext context, ILoggerFactory loggers) => context.Options.Mirror is { } url
@@ -56,7 +56,7 @@ internal sealed class RedisMirror(
 
     private async Task RunOnceAsync(CancellationToken stop)
     {
-        var before = Board.Current;
+        var before = Publisher.Current;
         var began = time.GetTimestamp();
         var mustFill = _mustFill;
         try
@@ -64,7 +64,7 @@ internal sealed class RedisMirror(
             using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, nodeStreamsEnd());
             using var connection = await RedisConnection.ConnectAsync(target, end.Token).ConfigureAwait(false);
             var session = new MirrorSession(
-                target, kvorum, Board, _token, _claim, _leased, compareInterval, logger, time, connection);
+                target, kvorum, Publisher, _token, _claim, _leased, compareInterval, logger, time, connection);
             var size = before.State is MirrorState.Full ? _size : null;
             await session.RunAsync(mustFill, size, end.Token).ConfigureAwait(false);
         }
@@ -72,9 +72,9 @@ internal sealed class RedisMirror(
         catch (Exception error) when (!stop.IsCancellationRequested)
 #pragma warning restore CA1031
         {
-            var hasFilled = Board.Current.Resynchronisations > before.Resynchronisations;
+            var hasFilled = Publisher.Current.Resynchronisations > before.Resynchronisations;
             _mustFill = mustFill && !hasFilled;
-            var hadWorked = hasFilled || Board.Current.Revision > before.Revision
+            var hadWorked = hasFilled || Publisher.Current.Revision > before.Revision
                 || time.GetElapsedTime(began) > MirrorLimits.PauseMax;
             _pause = hadWorked ? MirrorLimits.PauseMin
                 : TimeSpan.FromTicks(Math.Min(_pause.Ticks * 2, MirrorLimits.PauseMax.Ticks));
@@ -85,11 +85,11 @@ internal sealed class RedisMirror(
     private void Fail(Exception error)
     {
         var known = error as MirrorException ?? Known(error);
-        _mustFill |= known?.LostPlace == true;
-        var reason = TypedText.Excerpt(
+        _mustFill |= known?.NeedsResync == true;
+        var reason = UserInputText.Excerpt(
             known?.Message ?? $"{error.GetType().Name}: {error.Message}", MirrorLimits.ProblemLengthMax);
         var state = known?.State ?? MirrorState.Refused;
-        Board.Update(status => status with
+        Publisher.Update(status => status with
         {
             State = state,
             Problem = reason,
@@ -104,7 +104,7 @@ internal sealed class RedisMirror(
         {
             logger.MirrorFailed(error, target.ToString());
         }
-        else if (known.IsBeginning)
+        else if (known.IsRestart)
         {
             logger.MirrorBegins(target.ToString(), reason);
         }

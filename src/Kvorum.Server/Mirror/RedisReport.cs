@@ -8,7 +8,7 @@ internal sealed class RedisReport(string text)
     /// <summary>Null if the server has no memory limit, or refuses writes at the limit.</summary>
     public string? EvictionPolicy =>
         Field("maxmemory") != "0" && Field("maxmemory_policy") is not (null or "noeviction") and var policy
-            ? TypedText.Excerpt(policy)
+            ? UserInputText.Excerpt(policy)
             : null;
 
     /// <summary>The server has evicted keys, and its policy does not spare those without an expiry.</summary>

@@ -12,8 +12,8 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
     /// <summary>The pause after each scan, as a multiple of the scan's duration.</summary>
     private const int PauseFactor = 20;
 
-    private long _pictureRevision;
-    private long _pictureBytes;
+    private long _mirroredRevision;
+    private long _mirroredBytes;
     private long _countedRevision;
     private long _countedAt;
     private TimeSpan _pause;
@@ -28,22 +28,22 @@ internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
         }
 
         var began = time.GetTimestamp();
-        if (_pictureRevision != revision)
+        if (_mirroredRevision != revision)
         {
             if (BytesOf(revision, long.MaxValue, cancel) is not { } bytes)
             {
                 return false;
             }
 
-            _pictureRevision = revision;
-            _pictureBytes = bytes;
+            _mirroredRevision = revision;
+            _mirroredBytes = bytes;
         }
 
-        var now = BytesOf(newest, _pictureBytes, cancel);
+        var now = BytesOf(newest, _mirroredBytes, cancel);
         _countedRevision = newest;
         _countedAt = time.GetTimestamp();
         _pause = PauseFactor * time.GetElapsedTime(began, _countedAt);
-        return now <= _pictureBytes;
+        return now <= _mirroredBytes;
     }
 
     /// <summary>

@@ -48,23 +48,23 @@ internal static class PrefaceSniffer
         ConnectionContext connection, TimeSpan timeout, RefusalLog refusals)
     {
         var input = connection.Transport.Input;
-        using var patience = new CancellationTokenSource();
+        using var deadline = new CancellationTokenSource();
         while (true)
         {
             ReadResult read;
             try
             {
-                var reading = input.ReadAsync(patience.Token);
+                var reading = input.ReadAsync(deadline.Token);
                 if (!reading.IsCompleted)
                 {
-                    patience.CancelAfter(timeout);
+                    deadline.CancelAfter(timeout);
                 }
 
                 read = await reading.ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {
-                if (patience.IsCancellationRequested)
+                if (deadline.IsCancellationRequested)
                 {
                     refusals.Write(
                         connection.RemoteEndPoint?.ToString(), $"nothing arrived within {timeout.TotalSeconds} s");
@@ -77,7 +77,7 @@ internal static class PrefaceSniffer
                 return null;
             }
 
-            var verdict = Judge(read.Buffer);
+            var verdict = MatchPreface(read.Buffer);
             if (verdict is null && read.IsCompleted && read.Buffer.IsEmpty)
             {
                 input.AdvanceTo(read.Buffer.Start);
@@ -95,7 +95,7 @@ internal static class PrefaceSniffer
     }
 
     /// <returns>Whether the bytes are the HTTP/2 preface; null if more are needed to decide.</returns>
-    private static bool? Judge(in ReadOnlySequence<byte> received)
+    private static bool? MatchPreface(in ReadOnlySequence<byte> received)
     {
         Span<byte> first = stackalloc byte[Preface.Length];
         var count = (int)Math.Min(received.Length, Preface.Length);

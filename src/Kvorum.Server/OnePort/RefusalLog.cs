@@ -10,7 +10,7 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
 {
     private const int ReasonCharactersMax = 300;
 
-    private readonly RepeatedReason _reasons = new(time);
+    private readonly LogThrottle _reasons = new(time);
 
     /// <summary>
     /// Whether a category reports rejections at debug level. These two log nothing for valid requests.

@@ -6,14 +6,14 @@ namespace Kvorum.Server;
 internal sealed class FormerPeers(TimeProvider time)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, (string Name, RepeatedReason Refusals)> _peers = [];
+    private readonly Dictionary<ulong, (string Name, LogThrottle Refusals)> _peers = [];
     private readonly Queue<ulong> _oldest = new();
 
     public void Remember(ulong node, string name)
     {
         lock (_lock)
         {
-            if (_peers.TryAdd(node, (name, new RepeatedReason(time))))
+            if (_peers.TryAdd(node, (name, new LogThrottle(time))))
             {
                 _oldest.Enqueue(node);
             }
@@ -55,7 +55,7 @@ internal sealed class FormerPeers(TimeProvider time)
     }
 
     /// <summary>Returns the log throttle for a former peer's rejections; null for any other node.</summary>
-    public RepeatedReason? RefusalsOf(ulong node)
+    public LogThrottle? RefusalsOf(ulong node)
     {
         lock (_lock)
         {

@@ -9,7 +9,7 @@ namespace Kvorum.Server;
 /// A node only believes the response to its own call. So the sender has passed the same check of its certificate as a
 /// member. An incoming call can at most make this node call back.
 /// </remarks>
-internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
+internal sealed class IdentityExchange(ServerOptions options, MemberMetadata note)
 {
     /// <summary>Ends the reason of a refusal if the caller's removal is committed.</summary>
     public const string RemovedLine = "\nremoved";
@@ -66,7 +66,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
 
     /// <summary>Responds to a caller of another cluster.</summary>
     /// <returns>Null if this cluster does not claim to have replaced it.</returns>
-    public (PeerVerdict Verdict, string Reason)? Tell(in PeerHello caller)
+    public (PeerVerdict Verdict, string Reason)? RespondToOtherCluster(in PeerHello caller)
     {
         Volatile.Write(ref _foreignCluster, caller.ClusterId);
 
@@ -79,7 +79,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
     }
 
     /// <summary>Has a stranger with this cluster's id called back, if this node is its cluster's only member.</summary>
-    public void OnCallerRefused(in HeardSpeaker caller, PeerVerdict verdict)
+    public void OnCallerRefused(in ReceivedHello caller, PeerVerdict verdict)
     {
         var node = caller.Hello.Node;
         if (Contact.ReasonFor(verdict) is null || Status() is not { Members: [var only] } status
@@ -101,7 +101,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberNote note)
     /// <summary>Notes the refusal of a dial to the URL that the membership lists.</summary>
     /// <param name="hasMet">This directory has met the member, so its URL was not mistyped.</param>
     /// <param name="hasConnected">This process has been connected to the member.</param>
-    public void Hear(ServerMember peer, Uri url, PeerRefusedException refusal, bool hasMet, bool hasConnected)
+    public void OnDialRefused(ServerMember peer, Uri url, PeerRefusedException refusal, bool hasMet, bool hasConnected)
     {
         var (reason, status) = (refusal.Reason, Status());
         var contact = new Contact(ContactReason.Member, peer.Name, peer.Node, url);

@@ -17,7 +17,7 @@ internal sealed class PeerRefusedException(string message, PeerVerdict? verdict 
 
 /// <summary>A dialled connection after its handshake.</summary>
 /// <param name="Input">May already hold frames that followed the response.</param>
-internal sealed record DialledPeer(Socket Socket, Stream Stream, PipeReader Input, HeardSpeaker Heard);
+internal sealed record DialledPeer(Socket Socket, Stream Stream, PipeReader Input, ReceivedHello Received);
 
 /// <summary>One attempt to reach a peer: the dialler's half of the handshake.</summary>
 internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions own, PeerGate gate)
@@ -37,8 +37,8 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             var transport = new NetworkStream(socket, ownsSocket: true);
             stream = await TlsClient.SecureAsync(transport, url, own.Tls, cancel).ConfigureAwait(false);
             await stream.WriteAsync(speaker, cancel).ConfigureAwait(false);
-            var answer = PipeReader.Create(stream, new(bufferSize: PeerLimits.InitialBufferBytes, leaveOpen: true));
-            return new(socket, stream, answer, await HearAnswerAsync(answer, cancel).ConfigureAwait(false));
+            var response = PipeReader.Create(stream, new(bufferSize: PeerLimits.InitialBufferBytes, leaveOpen: true));
+            return new(socket, stream, response, await ReadResponseAsync(response, cancel).ConfigureAwait(false));
         }
         catch (Exception error)
         {
@@ -58,11 +58,11 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
         }
     }
 
-    private async Task<HeardSpeaker> HearAnswerAsync(PipeReader input, CancellationToken cancel)
+    private async Task<ReceivedHello> ReadResponseAsync(PipeReader input, CancellationToken cancel)
     {
-        var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.AnswerHeaderBytes, cancel)
+        var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.ResponseHeaderBytes, cancel)
             .ConfigureAwait(false);
-        if (!PeerWire.TryDecodeAnswerHeader(header, out var verdict, out var error))
+        if (!PeerWire.TryDecodeResponseHeader(header, out var verdict, out var error))
         {
             throw new PeerRefusedException(error);
         }
@@ -75,37 +75,38 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             throw new PeerRefusedException(message, verdict) { Reason = reason };
         }
 
-        var heard = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
-        await JudgeAsync(heard).ConfigureAwait(false);
-        return heard;
+        var received = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
+        await CheckHelloAsync(received).ConfigureAwait(false);
+        return received;
     }
 
-    private async Task JudgeAsync(HeardSpeaker heard)
+    private async Task CheckHelloAsync(ReceivedHello received)
     {
-        if (heard.Error is { } error)
+        if (received.Error is { } error)
         {
             throw new PeerRefusedException(error);
         }
 
-        var (verdict, reason) = PeerHandshake.Examine(heard.Hello, own);
+        var (verdict, reason) = PeerHandshake.Examine(received.Hello, own);
         if (verdict is not PeerVerdict.Welcome)
         {
             throw new PeerRefusedException($"it responded, but {reason}");
         }
 
-        if (heard.Hello.Node != peer.Node)
+        if (received.Hello.Node != peer.Node)
         {
             throw new PeerRefusedException(
-                $"another node responded: expected {peer.Name} (id {peer.Node:x16}), found id {heard.Hello.Node:x16}");
+                $"another node responded: expected {peer.Name} (id {peer.Node:x16}), found id "
+                + $"{received.Hello.Node:x16}");
         }
 
-        if (await Task.Run(() => gate.IsForeign(heard.Hello, heard.Directory.Incarnations)).ConfigureAwait(false))
+        if (await Task.Run(() => gate.IsForeign(received.Hello, received.Directory.Incarnations)).ConfigureAwait(false))
         {
             throw new PeerRefusedException($"this node refused it: {PeerHandshake.ForeignText}", PeerVerdict.Foreign);
         }
 
         // The gate may write to disk, so it gets a thread of its own for the moment.
-        if (await Task.Run(() => gate.Judge(heard.Hello)).ConfigureAwait(false) is { } refusal)
+        if (await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false) is { } refusal)
         {
             throw new PeerRefusedException($"this node refused it: {refusal}");
         }

@@ -8,7 +8,7 @@ namespace Kvorum.Server;
 /// <param name="Error">Null when a whole, undamaged speaker came.</param>
 /// <param name="ErrorVerdict">The verdict an error deserves.</param>
 /// <param name="IsPeer">It began like a peer, so that a refusal will be understood.</param>
-internal readonly record struct HeardSpeaker(
+internal readonly record struct ReceivedHello(
     PeerHello Hello, string ClientUrls, string? Error, PeerVerdict ErrorVerdict, bool IsPeer)
 {
     /// <summary>The text ended with <see cref="PeerWire.ReverseLine"/>.</summary>
@@ -18,7 +18,7 @@ internal readonly record struct HeardSpeaker(
 
     public DirectoryLine Directory { get; init; } = DirectoryLine.None;
 
-    public static HeardSpeaker Failed(string error, PeerVerdict verdict, bool isPeer) =>
+    public static ReceivedHello Failed(string error, PeerVerdict verdict, bool isPeer) =>
         new(default, "", error, verdict, isPeer);
 }
 
@@ -36,7 +36,7 @@ internal static class PeerHandshake
 
     /// <summary>Reads a hello and the client URLs behind it.</summary>
     /// <exception cref="IOException">The other end closed the connection.</exception>
-    public static async ValueTask<HeardSpeaker> ReadSpeakerAsync(PipeReader input, CancellationToken cancel)
+    public static async ValueTask<ReceivedHello> ReadSpeakerAsync(PipeReader input, CancellationToken cancel)
     {
         var beginning = await ReadExactlyAsync(input, PeerHello.BeginningBytes, cancel).ConfigureAwait(false);
         var isPeer = beginning.AsSpan().StartsWith("KVPH"u8);
@@ -46,14 +46,14 @@ internal static class PeerHandshake
             : [];
         if (!PeerHello.TryDecode([.. beginning, .. rest], out var hello, out var error))
         {
-            return HeardSpeaker.Failed(
+            return ReceivedHello.Failed(
                 error, isOtherVersion ? PeerVerdict.VersionNotSpoken : PeerVerdict.Malformed, isPeer);
         }
 
         var clientUrls = await ReadTextAsync(input, cancel).ConfigureAwait(false);
         if (clientUrls is null)
         {
-            return HeardSpeaker.Failed("a damaged list of client URLs", PeerVerdict.Malformed, isPeer: true);
+            return ReceivedHello.Failed("a damaged list of client URLs", PeerVerdict.Malformed, isPeer: true);
         }
 
         var isReverse = clientUrls.EndsWith(PeerWire.ReverseLine, StringComparison.Ordinal);
@@ -61,7 +61,7 @@ internal static class PeerHandshake
         var (beforeDirectory, directory) = DirectoryLine.Split(lines);
         var (text, process) = ProcessLine.Split(beforeDirectory);
         var (urls, versions) = VersionLine.Split(text);
-        return new HeardSpeaker(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true)
+        return new ReceivedHello(hello with { Versions = versions }, urls, null, PeerVerdict.Welcome, IsPeer: true)
         {
             IsReverse = isReverse,
             Process = process,

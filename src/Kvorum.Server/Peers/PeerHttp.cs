@@ -25,7 +25,7 @@ internal static class PeerHttp
     /// The peer is unreachable, is the wrong node, or does not serve HTTP.
     /// </exception>
     public static async ValueTask<Stream> ConnectAsync(
-        Uri url, LiveCredentials credentials, Func<HeardSpeaker, bool> isExpected, CancellationToken cancel)
+        Uri url, LiveCredentials credentials, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         deadline.CancelAfter(PeerLimits.HandshakeTimeout);
@@ -39,7 +39,7 @@ internal static class PeerHttp
                 .SecureAsync(new NetworkStream(socket, ownsSocket: true), url, credentials, deadline.Token)
                 .ConfigureAwait(false);
             unfinished = stream;
-            await ShakeHandsAsync(stream, isExpected, deadline.Token).ConfigureAwait(false);
+            await HandshakeAsync(stream, isExpected, deadline.Token).ConfigureAwait(false);
             unfinished = null;
             return stream;
         }
@@ -56,10 +56,10 @@ internal static class PeerHttp
     }
 
     /// <summary>The hello of the node at a peer URL; null if none responds.</summary>
-    public static async Task<HeardSpeaker?> WhoIsThereAsync(
+    public static async Task<ReceivedHello?> IdentifyAsync(
         Uri url, LiveCredentials credentials, CancellationToken cancel)
     {
-        HeardSpeaker? heard = null;
+        ReceivedHello? received = null;
         try
         {
             await ConnectAsync(url, credentials, RememberAndReject, cancel).ConfigureAwait(false);
@@ -69,26 +69,26 @@ internal static class PeerHttp
             // Expected: the callback rejects every node, which ends the connection after the hello.
         }
 
-        return heard;
+        return received;
 
-        bool RememberAndReject(HeardSpeaker speaker)
+        bool RememberAndReject(ReceivedHello speaker)
         {
-            heard = speaker;
+            received = speaker;
             return false;
         }
     }
 
-    private static async Task ShakeHandsAsync(
-        Stream stream, Func<HeardSpeaker, bool> isExpected, CancellationToken cancel)
+    private static async Task HandshakeAsync(
+        Stream stream, Func<ReceivedHello, bool> isExpected, CancellationToken cancel)
     {
         await stream.WriteAsync(PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, Request), cancel)
             .ConfigureAwait(false);
 
         // The listener sends nothing more before the first request, so this reader buffers no byte of HTTP.
         var input = PipeReader.Create(stream, new StreamPipeReaderOptions(leaveOpen: true));
-        var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.AnswerHeaderBytes, cancel)
+        var header = await PeerHandshake.ReadExactlyAsync(input, PeerWire.ResponseHeaderBytes, cancel)
             .ConfigureAwait(false);
-        if (!PeerWire.TryDecodeAnswerHeader(header, out var verdict, out var error))
+        if (!PeerWire.TryDecodeResponseHeader(header, out var verdict, out var error))
         {
             throw new IOException(error);
         }
@@ -99,10 +99,10 @@ internal static class PeerHttp
             throw new IOException($"{reason ?? "the reason was damaged"} (code {(byte)verdict}, {verdict})");
         }
 
-        var heard = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
-        if (heard.Error is not null || !isExpected(heard))
+        var received = await PeerHandshake.ReadSpeakerAsync(input, cancel).ConfigureAwait(false);
+        if (received.Error is not null || !isExpected(received))
         {
-            throw new IOException(heard.Error ?? $"another node responded: id {heard.Hello.Node:x16}");
+            throw new IOException(received.Error ?? $"another node responded: id {received.Hello.Node:x16}");
         }
 
         if (verdict is PeerVerdict.Introduction)
@@ -110,7 +110,7 @@ internal static class PeerHttp
             throw new PeerHttpException("the peer runs release 0.1 or 0.2 and advertises no HTTP client URL")
             {
                 IsOfOldRelease = true,
-                ClientUrl = PeerHandshake.HttpUrlsIn(heard.ClientUrls).FirstOrDefault(),
+                ClientUrl = PeerHandshake.HttpUrlsIn(received.ClientUrls).FirstOrDefault(),
             };
         }
     }

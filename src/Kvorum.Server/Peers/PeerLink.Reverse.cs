@@ -75,9 +75,9 @@ internal sealed partial class PeerLink
             while (ReverseUrl() is not null)
             {
                 await Task.Delay(pause, TimeProvider.System, stop).ConfigureAwait(false);
-                var wasHeard = _transport.IsListening && ReverseUrl() is { } url
-                    && await HearReverseAsync(url, gate, stop).ConfigureAwait(false);
-                pause = wasHeard
+                var wasConnected = _transport.IsListening && ReverseUrl() is { } url
+                    && await ReceiveReverseAsync(url, gate, stop).ConfigureAwait(false);
+                pause = wasConnected
                     ? PeerLimits.ReversePauseMin
                     : TimeSpan.FromTicks(Math.Min(pause.Ticks * 2, PeerLimits.BackOffMax.Ticks));
             }
@@ -87,10 +87,10 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>Where to open a reverse connection; null if none is needed or possible.</summary>
-    private Uri? ReverseUrl() => !_isHeard && _outgoing is { OffersReverse: true } outgoing ? outgoing.Url : null;
+    private Uri? ReverseUrl() => !_hasIncoming && _outgoing is { OffersReverse: true } outgoing ? outgoing.Url : null;
 
     /// <returns>False if the connection was not established.</returns>
-    private async Task<bool> HearReverseAsync(Uri url, PeerGate gate, CancellationToken stop)
+    private async Task<bool> ReceiveReverseAsync(Uri url, PeerGate gate, CancellationToken stop)
     {
         DialledPeer dialled;
         try
@@ -108,12 +108,12 @@ internal sealed partial class PeerLink
         }
 
         await using var _ = dialled.Stream.ConfigureAwait(false);
-        if (!dialled.Heard.IsReverse || _isHeard)
+        if (!dialled.Received.IsReverse || _hasIncoming)
         {
             return false;
         }
 
-        await HearAsync(dialled.Input, dialled.Stream.Dispose, gate).ConfigureAwait(false);
+        await ReceiveAsync(dialled.Input, dialled.Stream.Dispose, gate).ConfigureAwait(false);
         return true;
     }
 }

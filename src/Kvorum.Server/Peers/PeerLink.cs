@@ -17,8 +17,8 @@ internal sealed partial class PeerLink
 {
     private readonly PeerTransport _transport;
     private readonly ILogger _logger;
-    private readonly RepeatedReason _dialFailures;
-    private readonly RepeatedReason _suggestionFailures;
+    private readonly LogThrottle _dialFailures;
+    private readonly LogThrottle _suggestionFailures;
     private readonly SemaphoreSlim _nudge = new(0);
     private readonly CancellationTokenSource _stop;
     private readonly Lock _stateLock = new();
@@ -33,7 +33,7 @@ internal sealed partial class PeerLink
     private int _failedDials;
     private PeerIncoming? _incoming;
     private Task _dialling = Task.CompletedTask;
-    private volatile bool _isHeard;
+    private volatile bool _hasIncoming;
     private bool _isRetired;
     private volatile bool _hasConnected;
     private volatile Uri? _failedUrl;
@@ -48,14 +48,14 @@ internal sealed partial class PeerLink
         _configuredUrl = transport.Options.Configured.FirstOrDefault(member => member.Name == peer.Name)?.PeerUrl;
         _transport = transport;
         _logger = logger;
-        _dialFailures = new RepeatedReason(time);
-        _suggestionFailures = new RepeatedReason(time);
+        _dialFailures = new LogThrottle(time);
+        _suggestionFailures = new LogThrottle(time);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(transport.Stopping);
-        Refusals = new RepeatedReason(time);
+        Refusals = new LogThrottle(time);
     }
 
     /// <summary>Throttles the logging of this peer's rejected connections.</summary>
-    public RepeatedReason Refusals { get; }
+    public LogThrottle Refusals { get; }
 
     public ServerMember Peer => _peer;
 
@@ -201,7 +201,7 @@ internal sealed partial class PeerLink
     /// <summary>
     /// Delivers frames from a connection until it breaks; a newer one from the same peer replaces it.
     /// </summary>
-    public async Task HearAsync(PipeReader input, Action close, PeerGate gate)
+    public async Task ReceiveAsync(PipeReader input, Action close, PeerGate gate)
     {
         var incoming = new PeerIncoming(input, close, _peer, gate, Traffic, _logger);
         PeerIncoming? previous;
@@ -225,13 +225,13 @@ internal sealed partial class PeerLink
             }
 
             Refusals.Forget();
-            SetHeard(incoming, true, gate);
+            SetIncoming(incoming, true, gate);
             _nudge.Release(); // The peer is there: dial now rather than after the back-off.
             await incoming.RunAsync(_stop.Token).ConfigureAwait(false);
         }
         finally
         {
-            SetHeard(incoming, false, gate);
+            SetIncoming(incoming, false, gate);
             incoming.Finish();
         }
     }
@@ -312,10 +312,10 @@ internal sealed partial class PeerLink
         try
         {
             var speaker = _transport.SpeakerTo(gate, peer.Node);
-            var (socket, stream, _, heard) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
+            var (socket, stream, _, received) = await dial.ConnectAsync(speaker, deadline.Token).ConfigureAwait(false);
             _isRefusedAsStranger = false;
             _hasConnected = true;
-            _dialledProcess = heard.Process;
+            _dialledProcess = received.Process;
             _failedDials = 0;
             if (url == peer.PeerUrl)
             {
@@ -326,9 +326,9 @@ internal sealed partial class PeerLink
                 _logger.PeerMoved(peer.Name, url);
             }
 
-            RememberClientUrls(heard.ClientUrls);
-            IsOfOldRelease = !heard.IsReverse;
-            return new PeerOutgoing(socket, stream, url) { OffersReverse = heard.IsReverse };
+            RememberClientUrls(received.ClientUrls);
+            IsOfOldRelease = !received.IsReverse;
+            return new PeerOutgoing(socket, stream, url) { OffersReverse = received.IsReverse };
         }
         catch (PeerRefusedException refusal)
         {
@@ -336,7 +336,7 @@ internal sealed partial class PeerLink
             if (url == peer.PeerUrl)
             {
                 var hasMet = gate.HelloTo(peer.Node).RememberedIncarnation != 0;
-                _transport.Options.Identity?.Hear(peer, url, refusal, hasMet, _hasConnected);
+                _transport.Options.Identity?.OnDialRefused(peer, url, refusal, hasMet, _hasConnected);
             }
 
             if (failures?.IsWorthLogging(refusal.Message) is true)
@@ -402,10 +402,10 @@ internal sealed partial class PeerLink
         }
 
         _outgoing = outgoing;
-        SetUp(_isHeard, gate);
+        SetUp(_hasIncoming, gate);
     }
 
-    private void SetHeard(PeerIncoming incoming, bool isHeard, PeerGate gate)
+    private void SetIncoming(PeerIncoming incoming, bool hasIncoming, PeerGate gate)
     {
         lock (_stateLock)
         {
@@ -414,14 +414,14 @@ internal sealed partial class PeerLink
                 return; // A newer connection has replaced this one.
             }
 
-            _isHeard = isHeard;
+            _hasIncoming = hasIncoming;
             _wasAsked = false;
             _cannotDial = false;
-            _incoming = isHeard ? incoming : null;
-            SetUp(_outgoing is not null && _isHeard, gate);
+            _incoming = hasIncoming ? incoming : null;
+            SetUp(_outgoing is not null && _hasIncoming, gate);
         }
 
-        if (!isHeard)
+        if (!hasIncoming)
         {
             _mayNeedReverse.Release();
         }

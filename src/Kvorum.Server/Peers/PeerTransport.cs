@@ -15,7 +15,7 @@ internal sealed class PeerTransport : ITransport
     private readonly PeerTransportOptions _options;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
-    private readonly RepeatedReason _strangers;
+    private readonly LogThrottle _strangers;
     private readonly FormerPeers _former;
     private readonly CancellationTokenSource _stop = new();
     private readonly Lock _peersLock = new();
@@ -39,7 +39,7 @@ internal sealed class PeerTransport : ITransport
         Jobs = options.Jobs ?? new JobRunner(logger, time);
         _logger = logger;
         _time = time;
-        _strangers = new RepeatedReason(time);
+        _strangers = new LogThrottle(time);
         _former = new FormerPeers(time);
         _clientUrls = string.Join('\n', options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/')));
         SetLinks(options.Peers);
@@ -217,36 +217,36 @@ internal sealed class PeerTransport : ITransport
         try
         {
             PeerSocketOptions.Apply(connection);
-            var heard = await PeerHandshake.ReadSpeakerAsync(connection.Transport.Input, deadline.Token)
+            var received = await PeerHandshake.ReadSpeakerAsync(connection.Transport.Input, deadline.Token)
                 .ConfigureAwait(false);
-            if (heard is { Error: null } && heard.Hello == PeerHandshake.WhoIsThere && _gate is { } gate)
+            if (received is { Error: null } && received.Hello == PeerHandshake.WhoIsThere && _gate is { } gate)
             {
                 var own = SpeakerTo(gate, 0);
-                if (heard.ClientUrls == PeerHttp.Request)
+                if (received.ClientUrls == PeerHttp.Request)
                 {
                     return () => ServeHttpAsync(connection, own, http);
                 }
 
-                var introduction = PeerWire.EncodeAnswer(PeerVerdict.Introduction, own);
+                var introduction = PeerWire.EncodeResponse(PeerVerdict.Introduction, own);
                 await connection.Transport.Output.WriteAsync(introduction, deadline.Token).ConfigureAwait(false);
                 return null;
             }
 
-            var (verdict, reason) = await JudgeAsync(heard).ConfigureAwait(false);
+            var (verdict, reason) = await CheckHelloAsync(received).ConfigureAwait(false);
             if (verdict is not PeerVerdict.Welcome)
             {
-                _options.Identity?.OnCallerRefused(heard, verdict);
-                LogRefusal(from, heard.Error is null ? heard.Hello.Node : null, IdentityExchange.TextOf(reason));
-                if (heard.IsPeer)
+                _options.Identity?.OnCallerRefused(received, verdict);
+                LogRefusal(from, received.Error is null ? received.Hello.Node : null, IdentityExchange.TextOf(reason));
+                if (received.IsPeer)
                 {
-                    var refusal = PeerWire.EncodeAnswer(verdict, PeerWire.EncodeText(reason));
+                    var refusal = PeerWire.EncodeResponse(verdict, PeerWire.EncodeText(reason));
                     await connection.Transport.Output.WriteAsync(refusal, deadline.Token).ConfigureAwait(false);
                 }
 
                 return null;
             }
 
-            return await WelcomeAsync(connection, from, heard, deadline.Token).ConfigureAwait(false);
+            return await WelcomeAsync(connection, from, received, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -264,9 +264,9 @@ internal sealed class PeerTransport : ITransport
     }
 
     private async Task<Func<Task>?> WelcomeAsync(
-        ConnectionContext connection, string from, HeardSpeaker heard, CancellationToken cancel)
+        ConnectionContext connection, string from, ReceivedHello received, CancellationToken cancel)
     {
-        if (LinkOf(heard.Hello.Node) is not { } link)
+        if (LinkOf(received.Hello.Node) is not { } link)
         {
             if (_strangers.IsWorthLogging("too many unknown peers"))
             {
@@ -277,19 +277,20 @@ internal sealed class PeerTransport : ITransport
         }
 
         var (gate, output) = (_gate!, connection.Transport.Output); // Judged, so started.
-        if (heard.IsReverse && !link.TryAcceptReverse())
+        if (received.IsReverse && !link.TryAcceptReverse())
         {
-            var refusal = PeerWire.EncodeAnswer(PeerVerdict.NotReady, PeerWire.EncodeText("the node dials by itself"));
+            var refusal = PeerWire.EncodeResponse(
+                PeerVerdict.NotReady, PeerWire.EncodeText("the node dials by itself"));
             await output.WriteAsync(refusal, cancel).ConfigureAwait(false);
             return null;
         }
 
-        link.RememberClientUrls(heard.ClientUrls);
-        var speaker = SpeakerTo(gate, heard.Hello.Node, isReverse: true);
-        await output.WriteAsync(PeerWire.EncodeAnswer(PeerVerdict.Welcome, speaker), cancel).ConfigureAwait(false);
-        return heard.IsReverse
+        link.RememberClientUrls(received.ClientUrls);
+        var speaker = SpeakerTo(gate, received.Hello.Node, isReverse: true);
+        await output.WriteAsync(PeerWire.EncodeResponse(PeerVerdict.Welcome, speaker), cancel).ConfigureAwait(false);
+        return received.IsReverse
             ? () => link.SendReverseAsync(connection, gate)
-            : () => link.HearAsync(connection.Transport.Input, connection.Abort, gate);
+            : () => link.ReceiveAsync(connection.Transport.Input, connection.Abort, gate);
     }
 
     private async Task ServeHttpAsync(ConnectionContext connection, byte[] speaker, ConnectionDelegate http)
@@ -297,11 +298,11 @@ internal sealed class PeerTransport : ITransport
         try
         {
             var isAdmitted = Interlocked.Increment(ref _httpConnections) <= PeerLimits.HttpConnectionsMax;
-            var answer = isAdmitted
-                ? PeerWire.EncodeAnswer(PeerVerdict.Http, speaker)
-                : PeerWire.EncodeAnswer(PeerVerdict.NotReady, PeerWire.EncodeText("too many requests from members"));
+            var response = isAdmitted
+                ? PeerWire.EncodeResponse(PeerVerdict.Http, speaker)
+                : PeerWire.EncodeResponse(PeerVerdict.NotReady, PeerWire.EncodeText("too many requests from members"));
             using var abort = _stop.Token.Register(connection.Abort);
-            await connection.Transport.Output.WriteAsync(answer, CancellationToken.None).ConfigureAwait(false);
+            await connection.Transport.Output.WriteAsync(response, CancellationToken.None).ConfigureAwait(false);
             if (isAdmitted)
             {
                 connection.Features.GetRequiredFeature<PeerConnection>().WritesAsynchronously = true;
@@ -318,11 +319,11 @@ internal sealed class PeerTransport : ITransport
         }
     }
 
-    private async Task<(PeerVerdict Verdict, string Reason)> JudgeAsync(HeardSpeaker heard)
+    private async Task<(PeerVerdict Verdict, string Reason)> CheckHelloAsync(ReceivedHello received)
     {
-        if (heard.Error is { } error)
+        if (received.Error is { } error)
         {
-            return (heard.ErrorVerdict, error);
+            return (received.ErrorVerdict, error);
         }
 
         if (_gate is not { } gate || _stop.IsCancellationRequested)
@@ -330,8 +331,9 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.NotReady, "the node is starting or stopping");
         }
 
-        var (verdict, reason) = PeerHandshake.Examine(heard.Hello, _options);
-        if (verdict is PeerVerdict.OtherCluster && _options.Identity?.Tell(heard.Hello) is { } claim)
+        var (verdict, reason) = PeerHandshake.Examine(received.Hello, _options);
+        if (verdict is PeerVerdict.OtherCluster
+            && _options.Identity?.RespondToOtherCluster(received.Hello) is { } claim)
         {
             return claim;
         }
@@ -342,31 +344,32 @@ internal sealed class PeerTransport : ITransport
         }
 
         // Before the gate, which would take an older copy of a directory for a loss, and withdraw the member's vote.
-        if (_links.GetValueOrDefault(heard.Hello.Node) is { } link && link.UrlOfOtherProcess(heard.Process) is { } url)
+        if (_links.GetValueOrDefault(received.Hello.Node) is { } link
+            && link.UrlOfOtherProcess(received.Process) is { } url)
         {
             return (PeerVerdict.Duplicate,
                 $"another process of node {link.Peer.Name} is still connected at {url}"
                 + IdentityExchange.DuplicateMarker + MemberUrl.Stored(url));
         }
 
-        if (await Task.Run(() => gate.IsForeign(heard.Hello, heard.Directory.Incarnations)).ConfigureAwait(false))
+        if (await Task.Run(() => gate.IsForeign(received.Hello, received.Directory.Incarnations)).ConfigureAwait(false))
         {
             return (PeerVerdict.Foreign, PeerHandshake.ForeignText);
         }
 
         // The gate may write to disk, so it gets a thread of its own for the moment.
-        var refusal = await Task.Run(() => gate.Judge(heard.Hello)).ConfigureAwait(false);
+        var refusal = await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false);
         if (refusal is null)
         {
             return (PeerVerdict.Welcome, "");
         }
 
         // Only the node knows whether a removal is committed: a link also ends for other reasons.
-        var isRemoved = refusal.Contains(PeerLedger.RemovedText, StringComparison.Ordinal);
+        var isRemoved = refusal.Contains(PeerIncarnationStore.RemovedText, StringComparison.Ordinal);
         var removed = isRemoved ? IdentityExchange.RemovedLine : "";
-        return _links.ContainsKey(heard.Hello.Node)
+        return _links.ContainsKey(received.Hello.Node)
             ? (PeerVerdict.RefusedByNode, refusal)
-            : (PeerVerdict.NotAMember, (_former.WhyRemoved(heard.Hello.Node) ?? refusal) + removed);
+            : (PeerVerdict.NotAMember, (_former.WhyRemoved(received.Hello.Node) ?? refusal) + removed);
     }
 
     private void LogRefusal(string from, ulong? peer, string reason)

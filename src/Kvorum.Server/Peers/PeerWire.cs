@@ -31,11 +31,11 @@ internal enum PeerVerdict : byte
 /// </summary>
 internal static class PeerWire
 {
-    public const int AnswerHeaderBytes = 8;
+    public const int ResponseHeaderBytes = 8;
     public const int FrameHeaderBytes = 8;
     public const int TextLengthBytes = 2;
     public const int TextChecksumBytes = 4;
-    public const ushort AnswerVersion = 1;
+    public const ushort ResponseVersion = 1;
 
     /// <summary>Ends a speaker's text. A listener offers reverse connections; a dialler asks for one.</summary>
     public const string ReverseLine = "\nreverse";
@@ -46,7 +46,7 @@ internal static class PeerWire
 
     private static readonly UTF8Encoding StrictUtf8 = new(false, throwOnInvalidBytes: true);
 
-    private static ReadOnlySpan<byte> AnswerMagic => "KVPA"u8;
+    private static ReadOnlySpan<byte> ResponseMagic => "KVPA"u8;
 
     /// <summary>A hello and the speaker's client URLs.</summary>
     /// <param name="isReverse">Adds <see cref="ReverseLine"/>.</param>
@@ -63,29 +63,29 @@ internal static class PeerWire
     }
 
     /// <summary>A listener's answer: the header, then <paramref name="rest"/> (a speaker or a text block).</summary>
-    public static byte[] EncodeAnswer(PeerVerdict verdict, ReadOnlySpan<byte> rest)
+    public static byte[] EncodeResponse(PeerVerdict verdict, ReadOnlySpan<byte> rest)
     {
-        var bytes = new byte[AnswerHeaderBytes + rest.Length];
-        AnswerMagic.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(VersionOffset), AnswerVersion);
+        var bytes = new byte[ResponseHeaderBytes + rest.Length];
+        ResponseMagic.CopyTo(bytes);
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(VersionOffset), ResponseVersion);
         bytes[VerdictOffset] = (byte)verdict;
-        rest.CopyTo(bytes.AsSpan(AnswerHeaderBytes));
+        rest.CopyTo(bytes.AsSpan(ResponseHeaderBytes));
         return bytes;
     }
 
-    public static bool TryDecodeAnswerHeader(
+    public static bool TryDecodeResponseHeader(
         ReadOnlySpan<byte> input, out PeerVerdict verdict, [NotNullWhen(false)] out string? error)
     {
         verdict = (PeerVerdict)input[VerdictOffset];
         error = null;
-        if (!input.StartsWith(AnswerMagic))
+        if (!input.StartsWith(ResponseMagic))
         {
             error = "the response does not begin with KVPA (is this a peer port?)";
         }
         else if (BinaryPrimitives.ReadUInt16LittleEndian(input[VersionOffset..]) is var version
-            && version != AnswerVersion)
+            && version != ResponseVersion)
         {
-            error = $"peer protocol version {version} in the response where {AnswerVersion} was expected";
+            error = $"peer protocol version {version} in the response where {ResponseVersion} was expected";
         }
 
         return error is null;

@@ -22,7 +22,7 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
 
     /// <param name="called">The id of the member that the caller expects at <paramref name="own"/>.</param>
     /// <returns>Null for a cluster that began empty, or a node that joined later.</returns>
-    public static ReplacementClaim? Of(MemberNote note, Uri own, ulong called)
+    public static ReplacementClaim? Of(MemberMetadata note, Uri own, ulong called)
     {
         var former = note.FormerMembers ?? [];
 
@@ -40,7 +40,7 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
     /// may be a mistaken attempt to bring back one lost member, which must not stop the intact majority.
     /// </summary>
     /// <param name="memberCount">The present size of the node's cluster.</param>
-    public static bool IsWithheld(MemberNote note, ServerOptions options, int memberCount) =>
+    public static bool IsWithheld(MemberMetadata note, ServerOptions options, int memberCount) =>
         note is { Snapshot: not null, Members.Count: 1 } && !note.IsForced() && memberCount == 1
         && options is { InitialCluster.Count: > 1, IgnoresRunningCluster: false };
 

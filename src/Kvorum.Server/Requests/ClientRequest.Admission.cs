@@ -31,7 +31,7 @@ internal partial class ClientRequest
     public void Enter()
     {
         Caller.IdentifyAtOnce();
-        FollowCaller();
+        ChargeToCaller();
         if (!Memory.IsStream && !Memory.TryAdmit())
         {
             throw Memory.Refuse();
@@ -60,7 +60,7 @@ internal partial class ClientRequest
     }
 
     /// <summary>Charges the request and its connection to the authenticated user, if there is one.</summary>
-    public void FollowCaller()
+    public void ChargeToCaller()
     {
         var tenant = Caller.Principal is not { } principal ? null
             : principal == Principal.Member ? _gate.Tenants.Members
@@ -117,7 +117,7 @@ internal partial class ClientRequest
     /// </param>
     public void CountRefusal(Exception? failure)
     {
-        FollowCaller();
+        ChargeToCaller();
         Tenant.CountRefusal();
         LoadResource? full = failure switch
         {
@@ -140,8 +140,8 @@ internal partial class ClientRequest
             // matters.
             if (Caller is { Principal: null, HasCredentials: true })
             {
-                await Caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false);
-                FollowCaller();
+                await Caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
+                ChargeToCaller();
             }
 
             if (!Memory.TryAdmit())
@@ -159,7 +159,7 @@ internal partial class ClientRequest
     {
         if (Tenant == _gate.Tenants.Anonymous || Caller.Rule is Access.Open)
         {
-            FollowCaller(); // A password or a login may have identified the user since Enter.
+            ChargeToCaller(); // A password or a login may have identified the user since Enter.
         }
 
         if (!_isCounted)

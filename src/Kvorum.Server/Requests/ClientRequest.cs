@@ -25,11 +25,12 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         Http = http;
         _timing = new RequestTiming(gate, timeout, isTimed: use is MemoryUse.Requests);
         var credentials = Credentials.Of(http, isGateway: frontEnd is FrontEnd.Json, gate.TrustsCertificates);
-        Caller = new Caller(gate, this, credentials, frontEnd, http.Request.Method, http.Connection.RemoteIpAddress);
+        Caller = new RequestAuthorizer(
+            gate, this, credentials, frontEnd, http.Request.Method, http.Connection.RemoteIpAddress);
         Memory = new RequestMemory(gate.Budget, http, use, timeout);
     }
 
-    public Caller Caller { get; }
+    public RequestAuthorizer Caller { get; }
 
     public Login Login => new(_gate, Caller, this);
 
@@ -76,9 +77,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     {
         // Leave the key check to the state machine in two cases. A session's retry must get its recorded result even if
         // the permission is gone, and a small put costs the log little.
-        var need = new Need(Access.User, command);
+        var need = new AccessRequirement(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
-        await Caller.RequireAsync(isScreened ? need : new Need(Access.User)).ConfigureAwait(false);
+        await Caller.RequireAsync(isScreened ? need : new AccessRequirement(Access.User)).ConfigureAwait(false);
         if (command.Session is null || await Caller.CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
             // Reserve only for a permitted caller, because the response's size reveals the compares' outcome.
@@ -157,12 +158,12 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public async Task<CommandResult> ReadAsync(Txn txn, Consistency consistency, int copies = 1)
     {
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
-        await Caller.RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User, txn)).ConfigureAwait(false);
         await ReserveResponseAsync(txn, copies).ConfigureAwait(false);
         var result = await Node.ReadAsync(txn, consistency, _timing.EnterNode(KeyOf(txn)), Cancel)
             .ConfigureAwait(false);
         _timing.LeaveNode(Memory.HoldsResponse);
-        await Caller.RequireAsync(new Need(Access.User, txn)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User, txn)).ConfigureAwait(false);
         return result;
     }
 
@@ -210,7 +211,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <summary>Authorizes a range and opens a view, for a front end that reads it incrementally.</summary>
     public async ValueTask<IEngineView> OpenViewAsync(RangeQuery query, Consistency consistency)
     {
-        var need = Need.Read(query.Key, query.RangeEnd);
+        var need = AccessRequirement.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
         // This read only waits for consistency; it returns no rows.
@@ -275,9 +276,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public async Task<LeaseStatus?> FindLeaseAsync(long id, bool withKeys)
     {
         var lease = await Node.FindLeaseAsync(id, withKeys, Remaining, Cancel).ConfigureAwait(false);
-        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         return lease?.Keys.FirstOrDefault(key => !Caller.MayRead(key, default)) is { } hidden
-            ? throw Caller.Refuse(Refusal.PermissionDenied, Need.Read(hidden, default))
+            ? throw Caller.Refuse(Refusal.PermissionDenied, AccessRequirement.Read(hidden, default))
             : lease;
     }
 
@@ -288,7 +289,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
         // The apply thread does the work even if the caller leaves, so leaving must not release the reservation.
         var ids = await Node.LeasesAsync(Remaining, CancellationToken.None).ConfigureAwait(false);
-        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         var isPermitted = !Caller.Auth.IsEnabled || (Caller.User is { } user
             && await Node.AreLeasedKeysReadableAsync(user, CancellationToken.None).ConfigureAwait(false));
         return isPermitted ? ids : throw Caller.Refuse(Refusal.PermissionDenied);
@@ -333,7 +334,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         try
         {
             // Fail rather than catch up: the capture would still be old, and might restore with authentication off.
-            var refusal = Caller.IsAuthKnown ? Caller.Check(new Need(Access.Root)) : throw new AuthUnknownException();
+            var refusal = Caller.IsAuthKnown
+                ? Caller.Check(new AccessRequirement(Access.Root))
+                : throw new AuthUnknownException();
             return refusal is Refusal.None ? capture : throw Caller.Refuse(refusal);
         }
         catch
@@ -374,7 +377,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     private async ValueTask<RangeResult> ReadPermittedAsync(
         RangeQuery query, Consistency consistency, TimeSpan timeout, CancellationToken cancel)
     {
-        var need = Need.Read(query.Key, query.RangeEnd);
+        var need = AccessRequirement.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         if (IsListing && !query.RangeEnd.IsEmpty && Caller.Check(need) is Refusal.PermissionDenied)
         {
@@ -395,13 +398,13 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     private async Task<RangeResult> ListReadableAsync(RangeQuery query, Consistency consistency)
     {
         await CatchUpAsync(consistency).ConfigureAwait(false);
-        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         var readable = query with { Within = Caller.Auth.IsEnabled ? Caller.User?.Readable ?? [] : null };
         var result = await Node.ReadAsync(readable, Consistency.Local, Remaining, Cancel).ConfigureAwait(false);
-        await Caller.RequireAsync(new Need(Access.User)).ConfigureAwait(false);
+        await Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         return result.Rows.All(row => Caller.MayRead(row.Key, default))
             ? result
-            : throw Caller.Refuse(Refusal.PermissionDenied, Need.Read(query.Key, query.RangeEnd));
+            : throw Caller.Refuse(Refusal.PermissionDenied, AccessRequirement.Read(query.Key, query.RangeEnd));
     }
 
     /// <summary>

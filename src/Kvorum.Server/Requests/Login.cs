@@ -3,7 +3,7 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>Exchanges a caller's password for a token, and revokes the token.</summary>
-internal sealed class Login(RequestGate gate, Caller caller, IRequestDeadline deadline)
+internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequestDeadline deadline)
 {
     /// <param name="isRevocable">Issue a simple token even if JWTs are configured.</param>
     /// <returns>The token, or null if authentication is off.</returns>

@@ -26,16 +26,18 @@ internal sealed class MemberDirectory(
     public ServerMember Self { get; } = initial.Single(member => member.Name == options.Name);
 
     /// <summary>A random id for a new node; never 0.</summary>
-    public static ulong DrawNodeId() =>
+    public static ulong NewRandomNodeId() =>
         Math.Max(1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
     /// <summary>Returns a member's name, or its id in hexadecimal if the name is unknown.</summary>
     public string NameOf(ulong node) =>
-        ToldOf(node) is { Name.Length: > 0 } told ? told.Name : StartedWith(node)?.Name ?? node.ToString("x16", null);
+        PublishedAddressOf(node) is { Name.Length: > 0 } published
+            ? published.Name
+            : StartedWith(node)?.Name ?? node.ToString("x16", null);
 
     /// <summary>Returns a member's peer URL; null if it is unknown.</summary>
     public Uri? PeerUrlOf(ulong node) =>
-        ToldOf(node) is { } told && Uri.TryCreate(told.PeerUrl, UriKind.Absolute, out var url)
+        PublishedAddressOf(node) is { } published && Uri.TryCreate(published.PeerUrl, UriKind.Absolute, out var url)
             ? url
             : StartedWith(node)?.PeerUrl;
 
@@ -98,7 +100,7 @@ internal sealed class MemberDirectory(
             NameOf(node),
             PeerUrlOf(node)?.AbsoluteUri.TrimEnd('/') ?? "",
             node == Self.Node ? OwnClientUrls()
-            : member.Address is { ClientUrls.Count: > 0 } told ? told.ClientUrls
+            : member.Address is { ClientUrls.Count: > 0 } published ? published.ClientUrls
             : clientUrlsOf(node));
     }
 
@@ -121,13 +123,13 @@ internal sealed class MemberDirectory(
 
     /// <summary>Returns a member's client URLs from the membership, or else from its last handshake.</summary>
     private IReadOnlyList<string> ClientUrlsOf(ulong node) => node == Self.Node ? OwnClientUrls()
-        : ToldOf(node) is { ClientUrls.Count: > 0 } told ? told.ClientUrls
+        : PublishedAddressOf(node) is { ClientUrls.Count: > 0 } published ? published.ClientUrls
         : clientUrlsOf(node);
 
     private string[] OwnClientUrls() => [.. _options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))];
 
     /// <summary>Returns a member's address from the replicated membership; null if there is none.</summary>
-    private MemberAddress? ToldOf(ulong node)
+    private MemberAddress? PublishedAddressOf(ulong node)
     {
         foreach (var member in Status.Members)
         {

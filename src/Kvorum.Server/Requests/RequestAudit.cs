@@ -4,7 +4,7 @@ namespace Kvorum.Server;
 
 /// <summary>Writes the audit events of one request.</summary>
 /// <remarks>Buffer space is reserved before a change, because the change cannot be rejected afterwards.</remarks>
-internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller caller)
+internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAuthorizer caller)
 {
     private bool _isAudited;
     private long _administrationBytes;
@@ -14,17 +14,17 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller calle
 
     /// <returns>The bytes for <see cref="RecordAsync"/>; 0 if such commands are not audited.</returns>
     /// <exception cref="Kvorum.Node.OverloadedException">The command could not be recorded.</exception>
-    public long Reserve(Command command) => Covers(command) ? Reserve(new Need(Access.User, command)) : 0;
+    public long Reserve(Command command) => Covers(command) ? Reserve(new AccessRequirement(Access.User, command)) : 0;
 
     /// <summary>
     /// Reserves space for an administrative change that is not a command. <see cref="End"/> records it.
     /// </summary>
     /// <exception cref="Kvorum.Node.OverloadedException">The change could not be recorded.</exception>
-    public void ReserveAdministration() => _administrationBytes += Reserve(default(Need));
+    public void ReserveAdministration() => _administrationBytes += Reserve(default(AccessRequirement));
 
     public void Release(long reservedBytes) => log.Release(reservedBytes);
 
-    public Task RecordAsync(string result, in Need need, long reservedBytes)
+    public Task RecordAsync(string result, in AccessRequirement need, long reservedBytes)
     {
         _isAudited = true;
         return log.RecordAsync(EventOf(result, need), reservedBytes);
@@ -37,11 +37,11 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller calle
     {
         if (Covers(command))
         {
-            _ = log.RecordAsync(EventOf("clean-up", new Need(Access.User, command)), reservedBytes: 0);
+            _ = log.RecordAsync(EventOf("clean-up", new AccessRequirement(Access.User, command)), reservedBytes: 0);
         }
     }
 
-    public void Add(string result, in Need need = default, bool isRefusal = false)
+    public void Add(string result, in AccessRequirement need = default, bool isRefusal = false)
     {
         _isAudited = true;
         log.Add(EventOf(result, need) with { IsRefusal = isRefusal });
@@ -63,9 +63,9 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, Caller calle
     private bool Covers(Command command) => command is AuthChange or Compact or SetAlarm or SetQuota
         || (auditsWrites && command is not (LeaseRenew or Txn { IsReadOnly: true }));
 
-    private long Reserve(in Need need) => log.Reserve(EventOf("", need), needsFile: auditsWrites);
+    private long Reserve(in AccessRequirement need) => log.Reserve(EventOf("", need), needsFile: auditsWrites);
 
-    private AuditEvent EventOf(string result, in Need need) =>
+    private AuditEvent EventOf(string result, in AccessRequirement need) =>
         new(caller.AuditName, caller.Address, caller.Action, result, Target)
         {
             Key = need.Range?.Key ?? default,

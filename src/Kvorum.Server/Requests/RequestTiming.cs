@@ -77,7 +77,7 @@ internal struct RequestTiming
     }
 
     /// <summary>Logs a slow request and records a sampled write.</summary>
-    public void End(Caller caller, bool succeeded)
+    public void End(RequestAuthorizer caller, bool succeeded)
     {
         if (_enteredAfter is { } entered && Duration >= _gate.SlowRequests.Threshold)
         {

@@ -19,7 +19,7 @@ internal static class AuthRoutes
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
         var caller = ClientRequest.Of(http).Caller;
-        if (await caller.CheckAsync(new Need(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
+        if (await caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
         {
             _ = caller.Refuse(Refusal.WrongPassword); // Audited like any failed login.
         }

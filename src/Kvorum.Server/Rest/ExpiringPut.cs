@@ -21,7 +21,7 @@ internal static class ExpiringPut
             // The cluster version is too old for a put with a TTL, so grant a lease and attach the key to it.
         }
 
-        await request.Caller.RequireAsync(new Need(Access.User, put)).ConfigureAwait(false);
+        await request.Caller.RequireAsync(new AccessRequirement(Access.User, put)).ConfigureAwait(false);
         var lease = LeaseOf(put, session);
         var grant = await request.ProposeAsync(new LeaseGrant(lease, put.TtlSeconds)).ConfigureAwait(false);
         if (grant.Status is not CommandStatus.LeaseExists)

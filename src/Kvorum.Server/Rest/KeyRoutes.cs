@@ -64,7 +64,7 @@ internal static class KeyRoutes
                 ? ProposeAsync(http, put with { Session = session })
                 : ProposeIfAsync(http, condition, new TxnOperation { Put = put }, session)).ConfigureAwait(false);
         var isCreated = condition is { Target: CompareTarget.Version, Operator: CompareOperator.Equal };
-        Answer(
+        Respond(
             http,
             isCreated ? StatusCodes.Status201Created : StatusCodes.Status204NoContent,
             outcome.Revision,
@@ -86,7 +86,7 @@ internal static class KeyRoutes
             throw NotFound();
         }
 
-        Answer(http, StatusCodes.Status204NoContent, done.Revision, modRevision: null);
+        Respond(http, StatusCodes.Status204NoContent, done.Revision, modRevision: null);
     }
 
     private static byte[] KeyOf(RequestTarget target, QueryOptions options) =>
@@ -95,7 +95,7 @@ internal static class KeyRoutes
     private static ProblemException NotFound() =>
         new(Problem.KeyNotFound, "The key does not exist.");
 
-    private static void Answer(HttpContext http, int status, long revision, long? modRevision)
+    private static void Respond(HttpContext http, int status, long revision, long? modRevision)
     {
         var response = http.Response;
         response.StatusCode = status;

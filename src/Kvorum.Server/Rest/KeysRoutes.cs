@@ -27,14 +27,14 @@ internal static class KeysRoutes
         var found = await ClientRequest.Of(http).ReadAsync(query, options.Consistency).ConfigureAwait(false);
         if (found.Rows.Count == 0)
         {
-            AnswerEmpty(http, StatusCodes.Status404NotFound);
+            RespondEmpty(http, StatusCodes.Status404NotFound);
             return;
         }
 
         var value = found.Rows[0].Value;
         if (!StringList.TryParse(value, out int _))
         {
-            AnswerEmpty(http, StatusCodes.Status400BadRequest);
+            RespondEmpty(http, StatusCodes.Status400BadRequest);
             return;
         }
 
@@ -54,7 +54,7 @@ internal static class KeysRoutes
         var command = Parse(key, body, out var error);
         if (command is null)
         {
-            await AnswerErrorAsync(http, error).ConfigureAwait(false);
+            await RespondWithErrorAsync(http, error).ConfigureAwait(false);
             return;
         }
 
@@ -62,7 +62,7 @@ internal static class KeysRoutes
             .ConfigureAwait(false);
         if (done.Status is CommandStatus.NotAList)
         {
-            await AnswerErrorAsync(http, NotValid).ConfigureAwait(false);
+            await RespondWithErrorAsync(http, NotValid).ConfigureAwait(false);
             return;
         }
 
@@ -142,13 +142,13 @@ internal static class KeysRoutes
             ? new Append(key, item)
             : null;
 
-    private static void AnswerEmpty(HttpContext http, int status)
+    private static void RespondEmpty(HttpContext http, int status)
     {
         http.Response.StatusCode = status;
         http.Response.ContentLength = 0;
     }
 
-    private static async Task AnswerErrorAsync(HttpContext http, string text)
+    private static async Task RespondWithErrorAsync(HttpContext http, string text)
     {
         using var body = new ResponseBuffer();
         body.Advance(System.Text.Encoding.ASCII.GetBytes(text, body.GetSpan(text.Length)));

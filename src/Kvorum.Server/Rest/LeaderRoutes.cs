@@ -15,7 +15,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
     private Task GetAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        return AnswerAsync(http);
+        return RespondAsync(http);
     }
 
     private async Task PostAsync(HttpContext http, RequestTarget target)
@@ -29,7 +29,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             await ClientRequest.Of(http).TryCatchUpAsync().ConfigureAwait(false);
         }
 
-        await AnswerAsync(http).ConfigureAwait(false);
+        await RespondAsync(http).ConfigureAwait(false);
     }
 
     private async Task TransferAsync(ulong? to, HttpContext http)
@@ -44,12 +44,12 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             // A failed transfer is harmless, so report the outcome based on the current leader.
             if (to is null ? leader == before : leader != to)
             {
-                throw new ProblemException(Problem.NotTakenOver, WhoLeads(to, leader, leader == before));
+                throw new ProblemException(Problem.NotTakenOver, DescribeFailedTransfer(to, leader, leader == before));
             }
         }
     }
 
-    private string WhoLeads(ulong? to, ulong leader, bool goesOn)
+    private string DescribeFailedTransfer(ulong? to, ulong leader, bool isSameLeader)
     {
         var status = directory.Status;
         var behind = "";
@@ -62,7 +62,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         }
 
         return $"{(to is { } node ? directory.NameOf(node) : "Another voter")} did not take over in time{behind}. "
-            + $"{directory.NameOf(leader)} {(goesOn ? "remains the leader" : "became leader instead")}.";
+            + $"{directory.NameOf(leader)} {(isSameLeader ? "remains the leader" : "became leader instead")}.";
     }
 
     /// <summary>The node named by <c>{"to": "n2"}</c>; null when the body names nobody or is missing.</summary>
@@ -98,7 +98,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             .Select(member => (ulong?)member.Node).FirstOrDefault();
     }
 
-    private Task AnswerAsync(HttpContext http)
+    private Task RespondAsync(HttpContext http)
     {
         var status = directory.Status;
         return JsonResponse.SendAsync(http, new LeaderReport(

@@ -77,7 +77,7 @@ internal static class ListRoute
             json.WriteStartArray("items"u8);
             var bytes = 0L;
             var written = 0;
-            while (written < items.Count && HasRoom(http, json, bytes))
+            while (written < items.Count && HasSpace(http, json, bytes))
             {
                 var item = items[written++];
                 if (item.Row is { } row)
@@ -148,7 +148,7 @@ internal static class ListRoute
     /// Whether the page can take another item. Both the data and the JSON text are limited, because escaping can make
     /// the text six times as long.
     /// </summary>
-    private static bool HasRoom(HttpContext http, Utf8JsonWriter json, long bytes) =>
+    private static bool HasSpace(HttpContext http, Utf8JsonWriter json, long bytes) =>
         bytes < RestLimits.PageBytesMax && json.BytesCommitted < RequestMemory.Of(http).Budget.BytesMax / 2;
 
     private static bool IsByKey(in QueryOptions options) => options.SortTarget == SortTarget.Key;
@@ -249,7 +249,7 @@ internal static class ListRoute
     {
         var bytes = 0L;
         var index = skipped;
-        while (index < rows.Count && HasRoom(http, json, bytes))
+        while (index < rows.Count && HasSpace(http, json, bytes))
         {
             var row = rows[index];
             if (!options.KeysOnly)

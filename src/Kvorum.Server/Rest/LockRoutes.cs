@@ -28,10 +28,10 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
         Contender[] contenders = [.. listing.Items.SelectMany(one => one.Contenders)];
         var owners = await request.LeaseOwnersAsync([.. contenders.Select(one => Convert.ToInt64(one.Lease, 16))])
             .ConfigureAwait(false);
-        var sight = new TenantSight(request.Caller);
+        var visibility = new TenantVisibility(request.Caller);
         foreach (var (contender, owner) in contenders.Zip(owners))
         {
-            contender.User = owner is [_, ..] && sight.HasUser(owner) ? owner : null;
+            contender.User = owner is [_, ..] && visibility.HasUser(owner) ? owner : null;
         }
 
         await JsonResponse.SendAsync(http, listing).ConfigureAwait(false);
@@ -60,7 +60,7 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
 
             // Check permissions after opening the view, so that they are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
-            scan.Step(view, new TenantSight(request.Caller), NameScan<T>.StepRowsMax);
+            scan.Step(view, new TenantVisibility(request.Caller), NameScan<T>.StepRowsMax);
         }
         while (!scan.IsOver);
         return new(time.GetUtcNow(), scan.Items, scan.Next is { } next ? Base64Url.EncodeToString(next) : null);

@@ -46,23 +46,23 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         return id == HexOf(row.Header.Lease) || TicketId().IsMatch(id) ? slash : -1;
     }
 
-    protected override LockReport Describe(IEngineView view, TenantSight sight, byte[] folder)
+    protected override LockReport Describe(IEngineView view, TenantVisibility visibility, byte[] folder)
     {
-        var (places, count) = PlacesAt(view, folder, view.Revision, ContendersMax, _ => true);
+        var (entries, count) = EntriesAt(view, folder, view.Revision, ContendersMax, _ => true);
         var isPartial = IsPartial;
-        var shown = places.Select(place => Read(view, sight, folder, place)).ToList();
+        var shown = entries.Select(entry => Read(view, visibility, folder, entry)).ToList();
         var claims = shown.Select(one => one.Claim).OfType<ClientClaim>().ToList();
-        var kind = claims.FirstOrDefault()?.Kvorum ?? (places is [{ IsTicket: true }, ..] ? KindIn(folder) : null)
+        var kind = claims.FirstOrDefault()?.Kvorum ?? (entries is [{ IsTicket: true }, ..] ? KindIn(folder) : null)
             ?? (shown.Exists(one => one.Value is not null) ? "election" : "lock");
         var contenders = shown.Select((one, position) =>
         {
-            var place = places[position];
-            var asked = TimeOf(places[position].Token);
+            var entry = entries[position];
+            var asked = TimeOf(entries[position].Token);
             var limit = Math.Max(1, (one.Claim ?? claims.FirstOrDefault())?.Holders ?? 1);
-            var holds = !isPartial && places.Take(position).Count(place.WaitsFor) < limit;
+            var holds = !isPartial && entries.Take(position).Count(entry.WaitsFor) < limit;
             var state = isPartial ? "unknown" : holds ? "holds" : "waits";
-            var since = holds ? HeldSince(view, folder, place, limit) : asked;
-            return new Contender(place.Id, HexOf(place.Lease), state, asked, since, one.Claim, one.Value);
+            var since = holds ? HeldSince(view, folder, entry, limit) : asked;
+            return new Contender(entry.Id, HexOf(entry.Lease), state, asked, since, one.Claim, one.Value);
         });
         return new(EncodedBytes.Of(folder.AsSpan(..^1)), kind, count, isPartial, [.. contenders]);
     }
@@ -98,10 +98,10 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     private static partial Regex TicketId();
 
     /// <returns>The oldest matching contenders, oldest first, and the total number of matches.</returns>
-    private (List<Place> Oldest, int Count) PlacesAt(
-        IEngineView view, byte[] folder, long revision, int keptMax, Func<Place, bool> matches)
+    private (List<LockEntry> Oldest, int Count) EntriesAt(
+        IEngineView view, byte[] folder, long revision, int keptMax, Func<LockEntry, bool> matches)
     {
-        var newestFirst = new PriorityQueue<Place, (long, int)>();
+        var newestFirst = new PriorityQueue<LockEntry, (long, int)>();
         var count = 0;
         Visit(view, folder, revision, (in row) =>
         {
@@ -111,11 +111,11 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             }
 
             var id = Encoding.Latin1.GetString(row.Key[folder.Length..]);
-            var place = new Place(id, row.Header.Lease, row.Header.CreateRevision);
-            if (matches(place))
+            var entry = new LockEntry(id, row.Header.Lease, row.Header.CreateRevision);
+            if (matches(entry))
             {
                 count++;
-                newestFirst.Enqueue(place, (-place.Token, -count));
+                newestFirst.Enqueue(entry, (-entry.Token, -count));
                 if (count > keptMax)
                 {
                     newestFirst.Dequeue();
@@ -133,13 +133,13 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     /// caller may not be permitted to read.
     /// </summary>
     private (ClientClaim? Claim, EncodedBytes? Value) Read(
-        IEngineView view, TenantSight sight, byte[] folder, Place place)
+        IEngineView view, TenantVisibility visibility, byte[] folder, LockEntry entry)
     {
-        view.TryGet(place.KeyIn(folder), view.Revision, out var own);
-        byte[] besideKey = [.. folder.AsSpan(..^1), .. ".candidate."u8, .. Encoding.Latin1.GetBytes(place.Id)];
+        view.TryGet(entry.KeyIn(folder), view.Revision, out var own);
+        byte[] besideKey = [.. folder.AsSpan(..^1), .. ".candidate."u8, .. Encoding.Latin1.GetBytes(entry.Id)];
         Row beside = default;
-        var isCandidate = sight.HasKey(besideKey) && view.TryGet(besideKey, view.Revision, out beside)
-            && beside.Header.Lease == place.Lease;
+        var isCandidate = visibility.HasKey(besideKey) && view.TryGet(besideKey, view.Revision, out beside)
+            && beside.Header.Lease == entry.Lease;
         var claimed = isCandidate ? beside : own;
         var claim = ClaimIn(claimed);
         Charge(ContenderBytes + Math.Min(claimed.ValueLength, ClaimBytesMax));
@@ -151,7 +151,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     /// Finds when a holder acquired the lock. If it had to wait, that is when enough earlier contenders had been
     /// deleted.
     /// </summary>
-    private RevisionTime HeldSince(IEngineView view, byte[] folder, Place holder, int limit)
+    private RevisionTime HeldSince(IEngineView view, byte[] folder, LockEntry holder, int limit)
     {
         if (_historyTime >= HistoryTimeMax)
         {
@@ -160,11 +160,11 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
 
         var began = Time.GetTimestamp();
         var start = Math.Max(holder.Token, view.CompactedRevision);
-        var (before, count) = PlacesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
+        var (before, count) = EntriesAt(view, folder, start, PredecessorsMax, holder.WaitsFor);
         long[] deletions =
         [
             .. before.TakeWhile(_ => !IsPartial && count == before.Count)
-                .Select(place => DeletionOf(view, place.KeyIn(folder), start) ?? long.MaxValue).Order(),
+                .Select(entry => DeletionOf(view, entry.KeyIn(folder), start) ?? long.MaxValue).Order(),
         ];
         _historyTime += Time.GetElapsedTime(began);
         return IsPartial || deletions.Length < count ? TimeOf(view.Revision, isExact: false)
@@ -172,11 +172,11 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
             : TimeOf(Math.Min(deletions[^limit], view.Revision));
     }
 
-    private sealed record Place(string Id, long Lease, long Token)
+    private sealed record LockEntry(string Id, long Lease, long Token)
     {
         public bool IsTicket => Id.Contains('-', StringComparison.Ordinal);
 
-        public bool WaitsFor(Place other) => other.Token < Token && !(Id[^1] == 'r' && other.Id[^1] == 'r');
+        public bool WaitsFor(LockEntry other) => other.Token < Token && !(Id[^1] == 'r' && other.Id[^1] == 'r');
 
         public byte[] KeyIn(byte[] folder) => [.. folder, .. Encoding.Latin1.GetBytes(Id)];
     }

@@ -33,18 +33,18 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
-        var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: true);
+        var spec = MembersJson.ReadSpec(document.RootElement, mayStayLearner: true);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
-        if (directory.Find(wish.Name) is { } there)
+        if (directory.Find(spec.Name) is { } existing)
         {
-            RequireSame(wish, there);
-            await AnswerAsync(http, isDryRun, there, Unchanged(Voters())).ConfigureAwait(false);
+            RequireSame(spec, existing);
+            await RespondAsync(http, isDryRun, existing, Unchanged(Voters())).ConfigureAwait(false);
             return;
         }
 
-        RequireFree(wish.PeerUrl);
-        var added = wish.ToAddress(MemberDirectory.DrawNodeId());
-        var change = new MemberChange(MemberChangeKind.Add, added.Node, added, wish.StaysLearner);
+        RequireFree(spec.PeerUrl);
+        var added = spec.ToAddress(MemberDirectory.NewRandomNodeId());
+        var change = new MemberChange(MemberChangeKind.Add, added.Node, added, spec.StaysLearner);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
 
@@ -56,7 +56,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         var members = directory.Status.Members;
         if (members.Any(found => found is { IsVoter: true, IsLeaving: false } && found.Node == member.Node))
         {
-            await AnswerAsync(http, isDryRun, member, Unchanged(Voters())).ConfigureAwait(false);
+            await RespondAsync(http, isDryRun, member, Unchanged(Voters())).ConfigureAwait(false);
             return;
         }
 
@@ -81,19 +81,19 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     {
         var isDryRun = QueryOptions.Parse(target.Query, QueryFields.DryRun).IsDryRun;
         using var document = await JsonInput.ReadAsync(http).ConfigureAwait(false);
-        var wish = MembersJson.ReadWish(document.RootElement, mayStayLearner: false);
+        var spec = MembersJson.ReadSpec(document.RootElement, mayStayLearner: false);
         await ClientRequest.Of(http).CatchUpAsync().ConfigureAwait(false);
         var name = target.NameAt(2, "Member");
-        if (directory.Find(wish.Name) is { } there)
+        if (directory.Find(spec.Name) is { } existing)
         {
-            RequireSame(wish, there);
-            await ReplaceByMemberAsync(http, name, there, isDryRun).ConfigureAwait(false);
+            RequireSame(spec, existing);
+            await ReplaceByMemberAsync(http, name, existing, isDryRun).ConfigureAwait(false);
             return;
         }
 
         var old = directory.Find(name) ?? throw Missing(name);
-        RequireFree(wish.PeerUrl, except: old.Node);
-        var added = wish.ToAddress(MemberDirectory.DrawNodeId());
+        RequireFree(spec.PeerUrl, except: old.Node);
+        var added = spec.ToAddress(MemberDirectory.NewRandomNodeId());
         var change = new MemberChange(MemberChangeKind.Replace, old.Node, added);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status201Created).ConfigureAwait(false);
     }
@@ -102,15 +102,15 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     /// Handles a replacement whose new node is already a member. It succeeds if that replacement is done or pending.
     /// Otherwise a learner becomes the replacement, and a voter is rejected.
     /// </summary>
-    private async Task ReplaceByMemberAsync(HttpContext http, string oldName, MemberAddress there, bool isDryRun)
+    private async Task ReplaceByMemberAsync(HttpContext http, string oldName, MemberAddress existing, bool isDryRun)
     {
         var old = directory.Find(oldName);
-        var member = StatusOf(there.Node);
+        var member = StatusOf(existing.Node);
         var isDone = member is { IsVoter: true, IsLeaving: false }
             && (old is null || StatusOf(old.Node) is null or { IsLeaving: true });
         if (isDone || (old is not null && member?.Replaces == old.Node))
         {
-            await AnswerAsync(http, isDryRun, there, Unchanged(Voters())).ConfigureAwait(false);
+            await RespondAsync(http, isDryRun, existing, Unchanged(Voters())).ConfigureAwait(false);
             return;
         }
 
@@ -121,29 +121,29 @@ internal sealed class MembersRoutes(MemberDirectory directory)
 
         if (member is null or { IsVoter: true })
         {
-            var refused = Unchanged(Voters()) with { Refusal = WhyNot(old, there, member) };
+            var refused = Unchanged(Voters()) with { Refusal = RefusalReason(old, existing, member) };
             if (!isDryRun)
             {
-                throw Refusal(refused.Refusal, refused, there);
+                throw Refusal(refused.Refusal, refused, existing);
             }
 
-            await AnswerAsync(http, isDryRun, there, refused).ConfigureAwait(false);
+            await RespondAsync(http, isDryRun, existing, refused).ConfigureAwait(false);
             return;
         }
 
-        var change = new MemberChange(MemberChangeKind.Replace, old.Node, there);
+        var change = new MemberChange(MemberChangeKind.Replace, old.Node, existing);
         await ChangeAsync(http, change, isDryRun, StatusCodes.Status200OK).ConfigureAwait(false);
     }
 
-    private static string WhyNot(MemberAddress old, MemberAddress there, MemberStatus? member)
+    private static string RefusalReason(MemberAddress old, MemberAddress existing, MemberStatus? member)
     {
         const string expected =
             "The change was refused: property 'name': expected the name of a new node or of a learner, found ";
-        return old.Node == there.Node ? $"{expected}{there.Name} itself: a node cannot replace itself."
+        return old.Node == existing.Node ? $"{expected}{existing.Name} itself: a node cannot replace itself."
             : member is { IsLeaving: false }
-                ? $"{expected}{there.Name}, which is already a voter. Remove {old.Name} to keep only {there.Name}, or "
-                    + $"replace {old.Name} with a node of another name."
-            : $"{expected}{there.Name}, which is leaving. Choose another name.";
+                ? $"{expected}{existing.Name}, which is already a voter. Remove {old.Name} to keep only "
+                    + $"{existing.Name}, or replace {old.Name} with a node of another name."
+            : $"{expected}{existing.Name}, which is leaving. Choose another name.";
     }
 
     private async Task DeleteAsync(HttpContext http, RequestTarget target)
@@ -157,13 +157,13 @@ internal sealed class MembersRoutes(MemberDirectory directory)
     private static ProblemException Missing(string name) => new(
         Problem.MemberNotFound, $"Member: expected the name of a member, found {Problem.Quote(name)}.");
 
-    private static void RequireSame(MemberWish wish, MemberAddress there)
+    private static void RequireSame(NewMemberSpec spec, MemberAddress existing)
     {
-        if (there.PeerUrl.Length > 0 && there.PeerUrl != wish.PeerUrl)
+        if (existing.PeerUrl.Length > 0 && existing.PeerUrl != spec.PeerUrl)
         {
             throw new ProblemException(
                 Problem.MemberExists,
-                $"{wish.Name} is already a member, with the peer URL {there.PeerUrl}, not {wish.PeerUrl}. Choose "
+                $"{spec.Name} is already a member, with the peer URL {existing.PeerUrl}, not {spec.PeerUrl}. Choose "
                 + "another name for a new node; a member that moved publishes its new address when it starts.");
         }
     }
@@ -218,7 +218,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
         }
 
         http.Response.StatusCode = isDryRun ? StatusCodes.Status200OK : status;
-        await AnswerAsync(http, isDryRun, member, plan).ConfigureAwait(false);
+        await RespondAsync(http, isDryRun, member, plan).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -246,7 +246,7 @@ internal sealed class MembersRoutes(MemberDirectory directory)
             More = plan is null ? null : ServerJson.ToObject(MembersJson.PlanOf(directory, plan, added)),
         };
 
-    private async Task AnswerAsync(HttpContext http, bool isDryRun, MemberAddress? member, MemberChangePlan plan)
+    private async Task RespondAsync(HttpContext http, bool isDryRun, MemberAddress? member, MemberChangePlan plan)
     {
         if (!isDryRun)
         {

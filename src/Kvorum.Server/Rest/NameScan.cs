@@ -61,7 +61,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>
     /// Finds and describes the next name, or stops after <paramref name="rowsMax"/> rows without one.
     /// </summary>
-    public void Step(IEngineView view, TenantSight sight, int rowsMax)
+    public void Step(IEngineView view, TenantVisibility visibility, int rowsMax)
     {
         var start = Next ?? [];
         var rowsEnd = Rows + rowsMax;
@@ -72,14 +72,15 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
             var length = NameLengthOf(row);
             var isNewName = length >= 0 && !IsDescribed(row.Key[..(length + 1)]);
             var found = isNewName ? row.Key[..(length + 1)].ToArray() : null;
-            folder = found is not null && sight.HasPrefix(found) ? found : null;
+            folder = found is not null && visibility.HasPrefix(found) ? found : null;
             Rows++;
             Next = Rows > rowsEnd || folder is not null ? row.Key.ToArray() : null;
             return Next is null;
         });
-        foreach (var (first, end) in TenantSight.Clip(sight.Readable, _range, start).TakeWhile(_ => Next is null))
+        foreach (var (first, end) in TenantVisibility.Clip(visibility.Readable, _range, start)
+            .TakeWhile(_ => Next is null))
         {
-            view.Scan(TenantSight.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
+            view.Scan(TenantVisibility.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
         }
 
         IsFull = folder is not null && (Items.Count == itemsMax || _bytes > BytesMax);
@@ -88,7 +89,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
             _seen.Add(Convert.ToBase64String(folder));
             _rowsBeforeName = Rows;
             _bytes += folder.Length;
-            Items.Add(Describe(view, sight, folder));
+            Items.Add(Describe(view, visibility, folder));
             Next = Past(view, folder, Next ?? folder);
         }
         else if (folder is null && Next is not null)
@@ -101,7 +102,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     protected abstract int NameLengthOf(in Row row);
 
     /// <param name="folder">The key prefix <c>NAME/</c>.</param>
-    protected abstract T Describe(IEngineView view, TenantSight sight, byte[] folder);
+    protected abstract T Describe(IEngineView view, TenantVisibility visibility, byte[] folder);
 
     /// <summary>
     /// Returns the key at which to continue. An override may skip keys that cannot belong to a new name.

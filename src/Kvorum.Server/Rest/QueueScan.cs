@@ -22,7 +22,7 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
             ? [.. key.AsSpan(..^IdLength), (byte)'g'] // 'g' sorts after every hexadecimal id.
             : key;
 
-    protected override QueueReport Describe(IEngineView view, TenantSight sight, byte[] folder)
+    protected override QueueReport Describe(IEngineView view, TenantVisibility visibility, byte[] folder)
     {
         long depth = 0, taken = 0, delayed = 0, dead = 0, created = long.MaxValue;
         var letters = new List<DeadItem>();

@@ -40,10 +40,10 @@ internal sealed class QuotaRoutes(RequestGate gate)
         await request.Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await request.CatchUpAsync(options.Consistency).ConfigureAwait(false);
         var quotas = gate.Quotas;
-        var sight = new TenantSight(request.Caller);
-        var page = quotas.Prefixes.Where(use => sight.HasPrefix(use.Quota.Prefix))
+        var visibility = new TenantVisibility(request.Caller);
+        var page = quotas.Prefixes.Where(use => visibility.HasPrefix(use.Quota.Prefix))
             .Select(use => (Position: (byte[])[0, .. use.Quota.Prefix.Span], Item: (object)use))
-            .Concat(quotas.Users.Where(quota => quota.User.Length == 0 || sight.HasUser(quota.User))
+            .Concat(quotas.Users.Where(quota => quota.User.Length == 0 || visibility.HasUser(quota.User))
                 .Select(quota => (Position: (byte[])[1, .. Encoding.UTF8.GetBytes(quota.User)], Item: (object)quota)))
             .Where(one => one.Position.AsSpan().SequenceCompareTo(from) >= 0)
             .Take(PageQuotasMax + 1).ToList();

@@ -27,11 +27,11 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
         await ClientRequest.Of(http).Caller.CatchUpAfterStartAsync(options.Consistency).ConfigureAwait(false);
         await ClientRequest.Of(http).CatchUpAsync(options.Consistency).ConfigureAwait(false);
         var marks = currentMarks();
-        RevisionTime answer;
+        RevisionTime response;
         if (options.Time is { } time)
         {
             var (mark, isExact) = marks.At(time);
-            answer = new(
+            response = new(
                 mark.Revision, DateTimeOffset.FromUnixTimeMilliseconds(isExact ? time : mark.UntilMilliseconds),
                 isExact, isExact ? null : IsDated(mark, time));
         }
@@ -41,9 +41,9 @@ internal sealed class RevisionRoute(Func<LogMarks> currentMarks)
             var found = marks.Of(revision);
             ProblemWriter.Check(found is null ? CommandStatus.FutureRevision : CommandStatus.Ok, marks.Last.Revision);
             var mark = found.GetValueOrDefault();
-            answer = new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), mark.IsPrecise);
+            response = new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), mark.IsPrecise);
         }
 
-        await JsonResponse.SendAsync(http, answer).ConfigureAwait(false);
+        await JsonResponse.SendAsync(http, response).ConfigureAwait(false);
     }
 }

@@ -45,7 +45,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         ProbeNames.Contains(string.Concat(key.Split('-', '_')), StringComparer.OrdinalIgnoreCase);
 
     private async Task ReadAsync(HttpContext http, string key) =>
-        await AnswerAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
+        await RespondAsync(http, key, await FindAsync(http, key).ConfigureAwait(false)).ConfigureAwait(false);
 
     /// <exception cref="ProblemException">
     /// The key is missing and is named like a health probe. A misconfigured probe would treat the usual 200 as healthy.
@@ -85,7 +85,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         var put = new Put(Encoding.UTF8.GetBytes(key), value) { Session = session };
         var done = await ClientRequest.Of(http).ProposeAsync(put).ConfigureAwait(false);
         ProblemWriter.Check(done.Status, done.Revision);
-        await AnswerAsync(http, key, value).ConfigureAwait(false);
+        await RespondAsync(http, key, value).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -113,15 +113,15 @@ internal sealed class ShortFormRoutes(ServerContext context)
         }
         catch (ProblemException e) when (e.Problem == Problem.EmptyKey)
         {
-            await AnswerErrorAsync(http, StatusCodes.Status503ServiceUnavailable, e.Message).ConfigureAwait(false);
+            await RespondWithErrorAsync(http, StatusCodes.Status503ServiceUnavailable, e.Message).ConfigureAwait(false);
         }
         catch (ProblemException e) when (e.Problem != Problem.RouteNotFound && e.Problem != Problem.TooLarge)
         {
-            await AnswerErrorAsync(http, e.Problem.Status, e.Message).ConfigureAwait(false);
+            await RespondWithErrorAsync(http, e.Problem.Status, e.Message).ConfigureAwait(false);
         }
         catch (NoLeaderException)
         {
-            await AnswerNoLeaderAsync(http).ConfigureAwait(false);
+            await RespondNoLeaderAsync(http).ConfigureAwait(false);
         }
         catch (KvorumException e) when (e is not CallerRefusedException)
         {
@@ -131,7 +131,8 @@ internal sealed class ShortFormRoutes(ServerContext context)
             }
 
             var problem = ProblemWriter.Of(e);
-            await AnswerErrorAsync(http, problem.Status, "system error: " + ProblemWriter.DetailOf(e), problem.Outcome)
+            await RespondWithErrorAsync(
+                http, problem.Status, "system error: " + ProblemWriter.DetailOf(e), problem.Outcome)
                 .ConfigureAwait(false);
         }
     }
@@ -184,7 +185,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
         response.ContentLength = 0;
     }
 
-    private static async Task AnswerAsync(HttpContext http, string key, byte[]? value)
+    private static async Task RespondAsync(HttpContext http, string key, byte[]? value)
     {
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())
@@ -208,10 +209,10 @@ internal sealed class ShortFormRoutes(ServerContext context)
         await body.SendAsync(http, StatusCodes.Status200OK, "application/json").ConfigureAwait(false);
     }
 
-    private static Task AnswerNoLeaderAsync(HttpContext http) =>
-        AnswerErrorAsync(http, StatusCodes.Status503ServiceUnavailable, "no leader");
+    private static Task RespondNoLeaderAsync(HttpContext http) =>
+        RespondWithErrorAsync(http, StatusCodes.Status503ServiceUnavailable, "no leader");
 
-    private static async Task AnswerErrorAsync(HttpContext http, int status, string error, Outcome? outcome = null)
+    private static async Task RespondWithErrorAsync(HttpContext http, int status, string error, Outcome? outcome = null)
     {
         using var body = new ResponseBuffer();
         using (var json = body.OpenJson())

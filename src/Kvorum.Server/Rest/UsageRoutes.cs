@@ -37,9 +37,9 @@ internal sealed class UsageRoutes(RequestGate gate)
         await request.CatchUpAsync().ConfigureAwait(false);
         await request.ReserveResultAsync((long)limit * (prefix.Length + UsageScan.NameBytesMax + MemoryCosts.RowBytes))
             .ConfigureAwait(false);
-        var sight = await RunAsync(scan, request).ConfigureAwait(false);
+        var visibility = await RunAsync(scan, request).ConfigureAwait(false);
         var quotas = gate.Quotas.Prefixes.Select(use => use.Quota)
-            .Where(quota => quota.Prefix.Span.StartsWith(prefix) && sight.HasPrefix(quota.Prefix))
+            .Where(quota => quota.Prefix.Span.StartsWith(prefix) && visibility.HasPrefix(quota.Prefix))
             .ToDictionary(quota => Convert.ToBase64String(quota.Prefix.Span), StringComparer.Ordinal);
         await TenantJson.SendAsync(http, json =>
         {
@@ -52,7 +52,7 @@ internal sealed class UsageRoutes(RequestGate gate)
                 TenantJson.WritePrefix(
                     json, group.Name, group.Bytes, group.Keys, group.IsKey ? null : QuotaOf(group.Name));
             });
-            WriteUsers(json, sight);
+            WriteUsers(json, visibility);
         }).ConfigureAwait(false);
 
         PrefixQuota? QuotaOf(byte[] name) => quotas.GetValueOrDefault(Convert.ToBase64String(name));
@@ -62,7 +62,8 @@ internal sealed class UsageRoutes(RequestGate gate)
     private Task GetUsersAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        return TenantJson.SendAsync(http, json => WriteUsers(json, new TenantSight(ClientRequest.Of(http).Caller)));
+        return TenantJson.SendAsync(
+            http, json => WriteUsers(json, new TenantVisibility(ClientRequest.Of(http).Caller)));
     }
 
     private async Task GetLeasesAsync(HttpContext http, RequestTarget target)
@@ -71,7 +72,7 @@ internal sealed class UsageRoutes(RequestGate gate)
         var request = ClientRequest.Of(http);
         var user = options.RequiredUser;
         await request.CatchUpAsync().ConfigureAwait(false);
-        if (!new TenantSight(request.Caller).HasUser(user))
+        if (!new TenantVisibility(request.Caller).HasUser(user))
         {
             throw request.Caller.Refuse(Refusal.PermissionDenied);
         }
@@ -99,7 +100,7 @@ internal sealed class UsageRoutes(RequestGate gate)
     }
 
     /// <returns>What the caller could see at the last step.</returns>
-    private async Task<TenantSight> RunAsync(UsageScan scan, ClientRequest request)
+    private async Task<TenantVisibility> RunAsync(UsageScan scan, ClientRequest request)
     {
         var began = gate.Budget.Time.GetTimestamp();
         while (true)
@@ -111,21 +112,21 @@ internal sealed class UsageRoutes(RequestGate gate)
 
             // Check permissions after opening the view, so that they are at least as new as its rows.
             await request.Caller.RecheckRuleAsync().ConfigureAwait(false);
-            var sight = new TenantSight(request.Caller);
-            scan.Step(view, sight.Readable, StepRowsMax);
+            var visibility = new TenantVisibility(request.Caller);
+            scan.Step(view, visibility.Readable, StepRowsMax);
             if (scan.Next is null || gate.Budget.Time.GetElapsedTime(began) >= PageTimeMax)
             {
-                return sight;
+                return visibility;
             }
         }
     }
 
-    private void WriteUsers(Utf8JsonWriter json, TenantSight sight)
+    private void WriteUsers(Utf8JsonWriter json, TenantVisibility visibility)
     {
         var status = gate.Status;
         var quotas = gate.Quotas;
         var auth = gate.Auth;
-        var users = TenantUse.ByUser(gate).Values.Where(use => sight.HasUser(use.User))
+        var users = TenantUse.ByUser(gate).Values.Where(use => visibility.HasUser(use.User))
             .OrderByDescending(use => use.Of(QuotaLimits.RequestsPerSecond)).ThenByDescending(use => use.LeaseCount)
             .ThenBy(use => use.User, StringComparer.Ordinal).ToList();
         json.WriteString("node", status.Name);

@@ -33,9 +33,9 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
         var start = Next;
         var visitor = new Visitor(this, rowsMax);
         Next = null;
-        foreach (var (first, end) in TenantSight.Clip(readable, _range, start).TakeWhile(_ => Next is null))
+        foreach (var (first, end) in TenantVisibility.Clip(readable, _range, start).TakeWhile(_ => Next is null))
         {
-            view.Scan(TenantSight.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
+            view.Scan(TenantVisibility.RangeOf(first.Span, end.Span), view.Revision, ref visitor);
         }
     }
 

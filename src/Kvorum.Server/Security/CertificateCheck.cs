@@ -15,7 +15,7 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     /// <summary>
     /// The credentials when this check was created, which are no newer than those used by the handshake.
     /// </summary>
-    private readonly TlsCredentials _before = own.Now;
+    private readonly TlsCredentials _before = own.Current;
 
     /// <summary>
     /// The accepted certificate and its issuers, as raw bytes because the handshake disposes its objects.
@@ -34,7 +34,7 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     public bool IsOfClientUrl { get; init; }
 
     /// <summary>The certificate validation callback, which receives the result of the framework's own checks.</summary>
-    public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
+    public bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         if (!isOfClient && own.Files is { IsSelfSigned: true, TrustedCaPath: null })
         {
@@ -45,10 +45,10 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
         Reason = certificate is null && isOfClient
             ? $"it presented no certificate, and {DemandText()} requires one"
             : CertificateTrust.WhyRefused(sender, certificate, chain, errors, trusted);
-        if (Reason is null && certificate is X509Certificate2 shown)
+        if (Reason is null && certificate is X509Certificate2 presented)
         {
-            X509Certificate2[] path = [shown, .. chain?.ChainElements.Skip(1).Select(one => one.Certificate) ?? []];
-            Reason = WhyRevoked(path) ?? WhyNotAllowed(shown);
+            X509Certificate2[] path = [presented, .. chain?.ChainElements.Skip(1).Select(one => one.Certificate) ?? []];
+            Reason = WhyRevoked(path) ?? WhyNotAllowed(presented);
             _path = Reason is null ? [.. path.Select(one => one.RawData)] : [];
         }
 
@@ -60,7 +60,7 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     /// </summary>
     public string? WhyNoLongerTrusted()
     {
-        var now = own.Now;
+        var now = own.Current;
         var hasAnchor = now.Roots?.Any(root => _path.Any(one => root.RawDataMemory.Span.SequenceEqual(one))) != false;
         if (ReferenceEquals(now, _before) || (hasAnchor && now.Revoked.Count == 0))
         {
@@ -100,23 +100,23 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     /// Checks a chain against the revocation lists. Roots are skipped: they are distrusted by removing them from the CA
     /// file.
     /// </summary>
-    private string? WhyRevoked(X509Certificate2[] path) => own.Now.Revoked is { Count: > 0 } revoked
+    private string? WhyRevoked(X509Certificate2[] path) => own.Current.Revoked is { Count: > 0 } revoked
         && path.Where((one, i) => i == 0 || one.Subject != one.Issuer)
             .FirstOrDefault(one => revoked.Contains(IssuerAndSerial.Of(one))) is { } found
         ? $"its certificate ({CertificateTrust.NameOf(found)}) is revoked by --{own.Flags.Revocations}"
         : null;
 
-    private string? WhyNotAllowed(X509Certificate2 shown)
+    private string? WhyNotAllowed(X509Certificate2 presented)
     {
-        var subject = $"its certificate is for {CertificateTrust.NameOf(shown)}";
+        var subject = $"its certificate is for {CertificateTrust.NameOf(presented)}";
         if (own.Files.AllowedCommonName is { } allowed && (!IsOfClientUrl || own.Flags.IsOfPeers)
-            && !IsAmong(CommonNameOf(shown), allowed))
+            && !IsAmong(CommonNameOf(presented), allowed))
         {
             return $"{subject}, and only the common name {allowed} is allowed";
         }
 
         var hosts = IsOfClientUrl ? [] : own.Files.AllowedHostnames;
-        return hosts.Count == 0 || hosts.Any(host => shown.MatchesHostname(host, allowCommonName: false))
+        return hosts.Count == 0 || hosts.Any(host => presented.MatchesHostname(host, allowCommonName: false))
             ? null
             : $"{subject}, and is not valid for a host in --{own.Flags.AllowedHostname}";
     }

@@ -17,13 +17,13 @@ internal sealed class LiveCredentials : IDisposable
 
     private readonly ILogger? _logger;
     private readonly ITimer? _timer;
-    private readonly Lock _lookLock = new();
+    private readonly Lock _reloadLock = new();
     private readonly Lock _disposeLock = new();
     private readonly ConcurrentDictionary<OpenConnection, bool> _connections = new();
-    private volatile TlsCredentials _now;
+    private volatile TlsCredentials _current;
     private PemTexts? _texts;
     private string? _problem;
-    private bool _isProblemTold;
+    private bool _isProblemLogged;
     private bool _isDisposed;
 
     /// <summary>Creates fixed credentials that are never reloaded.</summary>
@@ -31,7 +31,7 @@ internal sealed class LiveCredentials : IDisposable
     {
         Files = files;
         Flags = flags;
-        _now = now;
+        _current = now;
     }
 
     /// <exception cref="ArgumentException">A file is missing or wrong; the message names flag and file.</exception>
@@ -42,11 +42,11 @@ internal sealed class LiveCredentials : IDisposable
         _logger = logger;
         CipherSuites = PolicyOf(files.CipherSuites);
         _texts = PemTexts.Read(files, flags);
-        _now = TlsCredentials.Parse(_texts);
-        Tell(_now, time);
+        _current = TlsCredentials.Parse(_texts);
+        LogLoaded(_current, time);
         if ((files.CertificatePath ?? files.TrustedCaPath ?? files.ClientCertificatePath) is not null)
         {
-            _timer = time.CreateTimer(_ => Look(time), null, TlsLimits.LookInterval, TlsLimits.LookInterval);
+            _timer = time.CreateTimer(_ => Reload(time), null, TlsLimits.ReloadInterval, TlsLimits.ReloadInterval);
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed class LiveCredentials : IDisposable
     /// <summary>The allowed cipher suites; null for the system's default.</summary>
     public CipherSuitesPolicy? CipherSuites { get; }
 
-    public TlsCredentials Now => _now;
+    public TlsCredentials Current => _current;
 
     /// <summary>Whether a client certificate is required. As in etcd, setting a CA file implies it.</summary>
     public bool DemandsCertificate => Files.DemandsCertificate || Files.TrustedCaPath is not null;
@@ -102,9 +102,9 @@ internal sealed class LiveCredentials : IDisposable
     /// Reloads the files. Each changed, valid part is applied separately, so that a bad key does not block a
     /// revocation.
     /// </summary>
-    private void Look(TimeProvider time)
+    private void Reload(TimeProvider time)
     {
-        if (!_lookLock.TryEnter())
+        if (!_reloadLock.TryEnter())
         {
             return; // The previous reload is still waiting for the disk.
         }
@@ -113,7 +113,7 @@ internal sealed class LiveCredentials : IDisposable
         {
             // Not null: the constructor that starts the timer has read the files.
             var texts = _texts!;
-            var now = _now;
+            var now = _current;
             var problems = new List<string>();
             foreach (var read in PemTexts.Parts(Files, Flags))
             {
@@ -144,8 +144,8 @@ internal sealed class LiveCredentials : IDisposable
                 if (texts != _texts)
                 {
                     _texts = texts;
-                    _now = now;
-                    Tell(now, time);
+                    _current = now;
+                    LogLoaded(now, time);
                     foreach (var (connection, _) in _connections)
                     {
                         connection.Recheck();
@@ -157,7 +157,7 @@ internal sealed class LiveCredentials : IDisposable
         }
         finally
         {
-            _lookLock.Exit();
+            _reloadLock.Exit();
         }
     }
 
@@ -167,16 +167,16 @@ internal sealed class LiveCredentials : IDisposable
     /// </summary>
     private void Report(string? problem)
     {
-        if (problem is not null && problem == _problem && !_isProblemTold)
+        if (problem is not null && problem == _problem && !_isProblemLogged)
         {
             _logger?.CredentialsNotTaken(problem);
         }
 
-        _isProblemTold = problem == _problem;
+        _isProblemLogged = problem == _problem;
         _problem = problem;
     }
 
-    private void Tell(TlsCredentials credentials, TimeProvider time)
+    private void LogLoaded(TlsCredentials credentials, TimeProvider time)
     {
         if (_logger is not { } logger || credentials.Own?.TargetCertificate is not { } certificate)
         {
@@ -185,7 +185,7 @@ internal sealed class LiveCredentials : IDisposable
 
         var until = CertificateTrust.TimeText(certificate.NotAfter);
         var path = Files.CertificatePath ?? "";
-        if (certificate.NotAfter.ToUniversalTime() - time.GetUtcNow() < TlsLimits.EndsSoon)
+        if (certificate.NotAfter.ToUniversalTime() - time.GetUtcNow() < TlsLimits.ExpiryWarningTime)
         {
             logger.CertificateEnds(Flags.Certificate, path, until);
         }

@@ -38,7 +38,7 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            throw new ArgumentException($"--{flag}: cannot read {TypedText.Quote(path)}: {error.Message}", error);
+            throw new ArgumentException($"--{flag}: cannot read {UserInputText.Quote(path)}: {error.Message}", error);
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         {
             throw new ArgumentException(
                 $"--{Flag}: expected a certificate revocation list in PEM or DER, found something else in "
-                + $"{TypedText.Quote(Path)}.", error);
+                + $"{UserInputText.Quote(Path)}.", error);
         }
     }
 

@@ -24,9 +24,9 @@ internal sealed class ServerTls : IDisposable
             throw;
         }
 
-        TellClearText(logger, "listen-client-urls", options.ListenClientUrls, Clients);
-        TellClearText(logger, "listen-client-http-urls", options.ClientPort.HttpUrls, Clients);
-        TellClearText(logger, "listen-peer-urls", options.ListenPeerUrls, Peers);
+        WarnOfClearText(logger, "listen-client-urls", options.ListenClientUrls, Clients);
+        WarnOfClearText(logger, "listen-client-http-urls", options.ClientPort.HttpUrls, Clients);
+        WarnOfClearText(logger, "listen-peer-urls", options.ListenPeerUrls, Peers);
         foreach (var url in options.ListenPeerUrls.Where(SocketUrl.IsSecure))
         {
             if (!Peers.DemandsCertificate)
@@ -44,12 +44,12 @@ internal sealed class ServerTls : IDisposable
     /// The credentials for requests to other members' client URLs. If only the peer port has a CA, the peer credentials
     /// are used.
     /// </summary>
-    public LiveCredentials Questions =>
+    public LiveCredentials MemberRequests =>
         Clients.Files is { TrustedCaPath: null, IsSelfSigned: false } && Peers.Files.TrustedCaPath is not null
             ? Peers
             : Clients;
 
-    public bool SharesCa() => Clients.Now.Roots is { } clients && Peers.Now.Roots is { } peers
+    public bool SharesCa() => Clients.Current.Roots is { } clients && Peers.Current.Roots is { } peers
         && clients.Any(peers.Contains);
 
     /// <summary>
@@ -62,7 +62,7 @@ internal sealed class ServerTls : IDisposable
             (port.Flags.TrustedCa, port.DemandsCertificate ? 1 : 0),
             (port.Flags.AllowedCommonName, port.Files.AllowedCommonName is null ? 0 : 1),
             (port.Flags.AllowedHostname, port.Files.AllowedHostnames is [] ? 0 : 1),
-            (port.Flags.Revocations, port.Now.Revoked.Count),
+            (port.Flags.Revocations, port.Current.Revoked.Count),
         ])
         .Where(check => check.Count > 0)
         .ToDictionary();
@@ -73,7 +73,7 @@ internal sealed class ServerTls : IDisposable
         Peers.Dispose();
     }
 
-    private static void TellClearText(
+    private static void WarnOfClearText(
         ILogger logger, string option, IReadOnlyList<Uri> urls, LiveCredentials credentials)
     {
         foreach (var url in urls.Where(url => url.Scheme == Uri.UriSchemeHttp))

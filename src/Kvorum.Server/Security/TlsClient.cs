@@ -29,7 +29,7 @@ public static class TlsClient
             var check = new CertificateCheck(credentials, isOfClient: false) { IsOfClientUrl = true };
 
             // Returning false would lose the reason.
-            return check.Judge(sender, certificate, chain, errors) ? true
+            return check.Validate(sender, certificate, chain, errors) ? true
                 : credentials.Files.TrustedCaPath is null && CertificateTrust.HasUnknownIssuer(certificate, chain)
                 ? throw new UntrustedIssuerException(check.Reason)
                 : throw new AuthenticationException(check.Reason);
@@ -50,7 +50,7 @@ public static class TlsClient
         }
 
         var check = new CertificateCheck(credentials, isOfClient: false);
-        var options = OptionsOf(credentials, check.Judge);
+        var options = OptionsOf(credentials, check.Validate);
         options.TargetHost = url.IdnHost is [_, ..] host ? host : "localhost";
         var tls = new SupervisedStream(transport);
         try
@@ -72,9 +72,9 @@ public static class TlsClient
     }
 
     private static SslClientAuthenticationOptions OptionsOf(
-        LiveCredentials credentials, RemoteCertificateValidationCallback judge)
+        LiveCredentials credentials, RemoteCertificateValidationCallback validate)
     {
-        var now = credentials.Now;
+        var now = credentials.Current;
         return new()
         {
             EnabledSslProtocols = credentials.Files.Versions,
@@ -82,7 +82,7 @@ public static class TlsClient
             ClientCertificateContext = now.Client ?? now.Own,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
             CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
-            RemoteCertificateValidationCallback = judge,
+            RemoteCertificateValidationCallback = validate,
             AllowRenegotiation = false,
             AllowTlsResume = false,
         };

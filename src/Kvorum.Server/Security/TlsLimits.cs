@@ -13,10 +13,10 @@ internal static class TlsLimits
     public static readonly TimeSpan ClientHandshakeTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the files are read, to see whether they have changed.</summary>
-    public static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Loading a certificate that expires within this time logs a warning.</summary>
-    public static readonly TimeSpan EndsSoon = TimeSpan.FromDays(7);
+    public static readonly TimeSpan ExpiryWarningTime = TimeSpan.FromDays(7);
 
     /// <summary>
     /// The maximum number of one port's handshakes that use the CPU at once, which leaves half the cores to established

@@ -36,7 +36,7 @@ internal sealed record TlsPort(
 internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILogger logger, TimeProvider time)
 #pragma warning restore CA1001
 {
-    private readonly RepeatedReason _refusals = new(time);
+    private readonly LogThrottle _refusals = new(time);
     private readonly SemaphoreSlim _turns = new(TlsLimits.ComputingMax);
     private int _pending;
 
@@ -50,14 +50,15 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         var tls = new SslStream(stream);
         await using var ownsTls = tls.ConfigureAwait(false);
         var check = new CertificateCheck(credentials, isOfClient: true);
-        if (!await TryShakeHandsAsync(tls, stream, connection, check).ConfigureAwait(false))
+        if (!await TryHandshakeAsync(tls, stream, connection, check).ConfigureAwait(false))
         {
             return;
         }
 
         using var supervision =
             credentials.Supervise(check, $"a {port.Who} at {connection.RemoteEndPoint}", connection.Abort);
-        connection.Features.Set<ITlsConnectionFeature>(new Shown(tls.RemoteCertificate as X509Certificate2));
+        connection.Features.Set<ITlsConnectionFeature>(
+            new ClientCertificateFeature(tls.RemoteCertificate as X509Certificate2));
         connection.Features.Set<ITlsApplicationProtocolFeature>(
             new Negotiated(tls.NegotiatedApplicationProtocol.Protocol));
 
@@ -82,11 +83,11 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         }
     }
 
-    private async Task<bool> TryShakeHandsAsync(
+    private async Task<bool> TryHandshakeAsync(
         SslStream tls, TransportStream stream, ConnectionContext connection, CertificateCheck check)
     {
         var from = connection.RemoteEndPoint?.ToString() ?? "an unknown address";
-        var now = credentials.Now;
+        var now = credentials.Current;
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed);
         deadline.CancelAfter(port.Timeout);
         try
@@ -110,7 +111,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         catch (Exception error) when (error is AuthenticationException or IOException or InvalidOperationException)
         {
             // A connection that sent nothing was only a port probe, so it is not logged.
-            if (stream.HasHeard)
+            if (stream.HasReceived)
             {
                 Refuse(from, check.Reason ?? TlsFailure.ReasonOf(error));
             }
@@ -136,7 +137,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
             ClientCertificateRequired = demands,
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
             CertificateChainPolicy = CertificateTrust.PolicyOf(now.Roots),
-            RemoteCertificateValidationCallback = demands ? check.Judge : null,
+            RemoteCertificateValidationCallback = demands ? check.Validate : null,
             AllowRenegotiation = false,
             AllowTlsResume = !demands, // Resuming would skip the check of a certificate that may have expired.
         };
@@ -161,7 +162,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
             tls, new StreamPipeWriterOptions(minimumBufferSize: TlsLimits.RecordBytes, leaveOpen: true));
     }
 
-    private sealed class Shown(X509Certificate2? certificate) : ITlsConnectionFeature
+    private sealed class ClientCertificateFeature(X509Certificate2? certificate) : ITlsConnectionFeature
     {
         public X509Certificate2? ClientCertificate { get; set; } = certificate;
 

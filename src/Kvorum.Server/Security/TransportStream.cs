@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// </param>
 internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : Stream
 {
-    private bool _isShakingHands = true;
+    private bool _isInHandshake = true;
     private bool _hasTurn;
     private long _examinedBytes;
 
@@ -19,7 +19,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
     public TlsRecords? Records { get; init; }
 
     /// <summary>Whether any data has been received.</summary>
-    public bool HasHeard { get; private set; }
+    public bool HasReceived { get; private set; }
 
     public override bool CanRead => true;
 
@@ -38,20 +38,20 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
     /// <summary>Stops limiting reads. Called whether or not the handshake succeeded.</summary>
     public void EndHandshake()
     {
-        _isShakingHands = false;
-        GiveTurnBack();
+        _isInHandshake = false;
+        ReleaseTurn();
     }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        GiveTurnBack();
+        ReleaseTurn();
         while (true)
         {
             var read = await transport.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
             var received = read.Buffer;
             var ready = Records is null || read.IsCompleted ? received.Length : Records.CompleteBytesOf(received);
             var count = (int)Math.Min(ready, buffer.Length); // A zero-byte read only waits for data.
-            HasHeard |= !received.IsEmpty;
+            HasReceived |= !received.IsEmpty;
             received.Slice(0, count).CopyTo(buffer.Span);
             Records?.Take(count);
 
@@ -68,7 +68,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
                 continue;
             }
 
-            if (_isShakingHands && turns is not null)
+            if (_isInHandshake && turns is not null)
             {
                 // The handshake computes for about a millisecond, so leave the I/O thread, which serves other
                 // connections.
@@ -106,7 +106,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
 
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    private void GiveTurnBack()
+    private void ReleaseTurn()
     {
         if (_hasTurn)
         {

@@ -20,14 +20,15 @@ internal sealed class ArchiveKey(byte[] secret)
     /// <exception cref="ArgumentException">The file holds no such key; the message never shows its content.</exception>
     public static ArchiveKey Read(string path)
     {
-        path = TypedPath.ResolveOption("--archive-key-file", path);
+        path = UserInputPath.ResolveOption("--archive-key-file", path);
         try
         {
             return new ArchiveKey(Parse(SavedText.ReadBytes(path, FileBytesMax)));
         }
         catch (Exception e) when (e is FormatException or IOException or UnauthorizedAccessException)
         {
-            throw new ArgumentException($"--archive-key-file {TypedText.Quote(path)}: {e.Message.TrimEnd('.')}.", e);
+            throw new ArgumentException(
+                $"--archive-key-file {UserInputText.Quote(path)}: {e.Message.TrimEnd('.')}.", e);
         }
     }
 
@@ -44,7 +45,7 @@ internal sealed class ArchiveKey(byte[] secret)
         }
 
         var saved = System.Text.Encoding.UTF8.GetString(SavedText.ToUtf8(content).Span);
-        var text = string.Concat(TypedText.Clean(saved).Where(letter => !char.IsWhiteSpace(letter)));
+        var text = string.Concat(UserInputText.Clean(saved).Where(letter => !char.IsWhiteSpace(letter)));
         var key = new byte[KeyBytes];
         return text.Length == 2 * KeyBytes && text.All(char.IsAsciiHexDigit) ? Convert.FromHexString(text)
             : Convert.TryFromBase64String(text, key, out var length) && length == KeyBytes ? key

@@ -90,7 +90,7 @@ internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpa
     }
 
     public static bool IsBucket(string location) =>
-        TypedText.Clean(location).StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
+        UserInputText.Clean(location).StartsWith("s3://", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Normalizes a location to a full path or a canonical bucket URL.</summary>
     /// <exception cref="ArgumentException">The text is neither a path nor a bucket's URL.</exception>

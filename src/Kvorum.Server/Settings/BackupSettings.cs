@@ -42,10 +42,10 @@ internal sealed partial record BackupSettings(string Directory, TimeSpan Interva
     /// <exception cref="ArgumentException">The text looks like a mistake, and no such directory exists.</exception>
     public static string ResolveDirectory(string option, string text, string root)
     {
-        var path = Path.GetFullPath(text.Length > 0 && TypedPath.MistakeIn(text) is null
+        var path = Path.GetFullPath(text.Length > 0 && UserInputPath.MistakeIn(text) is null
             ? Path.Combine(root, text)
-            : TypedPath.ResolveOption($"--{option}", text, root: root));
-        var clean = TypedText.Clean(text);
+            : UserInputPath.ResolveOption($"--{option}", text, root: root));
+        var clean = UserInputText.Clean(text);
         var found = Switch().IsMatch(clean) ? "a switch; omit the setting to turn it off"
             : Remote().IsMatch(clean) ? "the address of a bucket or of another machine"
             : NoSinglePath().IsMatch(clean) ? "a list, a placeholder or the parameters of a URL"

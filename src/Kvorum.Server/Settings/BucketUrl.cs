@@ -9,7 +9,7 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
     /// <exception cref="ArgumentException">It is malformed; the message does not repeat it.</exception>
     public static BucketUrl Parse(string text)
     {
-        text = TypedText.Clean(text)["s3://".Length..];
+        text = UserInputText.Clean(text)["s3://".Length..];
         OptionCheck.Require(
             !text.Contains('@', StringComparison.Ordinal), "archive",
             "credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in a profile", "'@' in the URL");
@@ -51,7 +51,8 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
         OptionCheck.Require(
             !Parameter().IsMatch(Prefix) && Endpoint?.Contains("region=", StringComparison.Ordinal) != true, "archive",
             "s3://BUCKET/PREFIX?endpoint=URL&region=NAME", "a parameter without its '?' or '&'");
-        var mistake = TypedPath.MistakeIn(Prefix) ?? (Remark().IsMatch(Prefix) ? "a comment or a placeholder" : null);
+        var mistake = UserInputPath.MistakeIn(Prefix)
+            ?? (Remark().IsMatch(Prefix) ? "a comment or a placeholder" : null);
         OptionCheck.Require(mistake is null, "archive", "a plain prefix", $"{mistake} in it");
     }
 

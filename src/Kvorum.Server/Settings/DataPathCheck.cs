@@ -25,12 +25,12 @@ internal static class DataPathCheck
     /// </exception>
     public static string Resolve(string text, string root = "")
     {
-        var path = Path.GetFullPath(TypedPath.ResolveOption("--data-dir", text, HoldsNode, root));
+        var path = Path.GetFullPath(UserInputPath.ResolveOption("--data-dir", text, HoldsNode, root));
         var entry = new FileInfo(Path.TrimEndingDirectorySeparator(path));
         return entry.Exists && entry.LinkTarget is { } target
             ? throw new ArgumentException(
-                $"--data-dir: {TypedText.Quote(path)} is a symbolic link to {TypedText.Quote(target)}, which is not a "
-                + "directory. Is the volume mounted?")
+                $"--data-dir: {UserInputText.Quote(path)} is a symbolic link to {UserInputText.Quote(target)}, which "
+                + "is not a directory. Is the volume mounted?")
             : path;
     }
 
@@ -60,7 +60,7 @@ internal static class DataPathCheck
     public static void BeforeStart(ServerOptions options, ILogger logger)
     {
         var path = options.DataPath;
-        var shown = TypedText.Quote(path);
+        var shown = UserInputText.Quote(path);
         var holdsNode = HoldsNode(path);
         if (EtcdDatabaseIn(path) is { } database)
         {
@@ -82,12 +82,12 @@ internal static class DataPathCheck
         if (!holdsNode && below.FirstOrDefault(HoldsNode) is { } meant)
         {
             throw new IOException(
-                $"{shown} holds no node, but {TypedText.Quote(meant)} does; nothing was changed. Set --data-dir to a "
-                + "node's directory, or to a new one.");
+                $"{shown} holds no node, but {UserInputText.Quote(meant)} does; nothing was changed. Set --data-dir to "
+                + "a node's directory, or to a new one.");
         }
 
         logger.DataDirectory(shown, holdsNode ? "existing" : "new");
-        if (TypedPath.MistakeIn(path) is { } mistake)
+        if (UserInputPath.MistakeIn(path) is { } mistake)
         {
             logger.DataPathLooksMistyped(shown, mistake);
         }
@@ -107,6 +107,6 @@ internal static class DataPathCheck
             $"--initial-cluster={string.Join(',', members.Select(member => $"{member.Key}={member.Value}"))}",
             $"--initial-cluster-token={options.InitialClusterToken}",
         ];
-        return string.Join(' ', words.Select(TypedText.ShellWord));
+        return string.Join(' ', words.Select(UserInputText.ShellWord));
     }
 }

@@ -115,7 +115,7 @@ internal static class OptionCheck
         };
 
         static string? PathOf(string flag, string? text) =>
-            text is null ? null : TypedPath.ResolveOption($"--{flag}", text);
+            text is null ? null : UserInputPath.ResolveOption($"--{flag}", text);
     }
 
     private static void RequireCertificate(string option, IReadOnlyList<Uri> urls, TlsFiles files, TlsFlags flags)
@@ -265,7 +265,7 @@ internal static class OptionCheck
     {
         if (!holds)
         {
-            throw new ArgumentException($"--{option}: expected {expected}, found {TypedText.Escape(found)}.");
+            throw new ArgumentException($"--{option}: expected {expected}, found {UserInputText.Escape(found)}.");
         }
     }
 }

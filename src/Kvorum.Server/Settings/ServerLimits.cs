@@ -45,7 +45,7 @@ internal static class ServerLimits
     public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a stopping leader tries to transfer leadership.</summary>
-    public static readonly TimeSpan HandOverTimeout = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan LeadershipTransferTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a joining node tries to find a member that admits it.</summary>
     public static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(60);
@@ -57,10 +57,10 @@ internal static class ServerLimits
     public static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long to keep asking a member that may not yet know of a newly added node.</summary>
-    public static readonly TimeSpan MemberNewsTimeout = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan MembershipLagTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>The maximum size of the response to a join request.</summary>
-    public const int JoinAnswerBytesMax = 1024 * 1024;
+    public const int JoinResponseBytesMax = 1024 * 1024;
 
     /// <summary>How often an idle leader measures the round-trip time to its peers.</summary>
     public static readonly TimeSpan RoundTripInterval = TimeSpan.FromSeconds(1);

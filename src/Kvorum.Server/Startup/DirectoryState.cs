@@ -34,9 +34,9 @@ internal enum StartCase
 }
 
 /// <summary>The facts about a data directory that decide its <see cref="StartCase"/>.</summary>
-/// <param name="Note">Null without member.json.</param>
+/// <param name="Metadata">Null without member.json.</param>
 /// <param name="HasIdentity">A node has opened the directory. A new volume has other files, such as lost+found.</param>
-internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
+internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity)
 {
     /// <summary>The content of the identity file; null without one.</summary>
     public DirectoryOwner? Identity { get; init; }
@@ -56,32 +56,32 @@ internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static DirectoryState Read(string path)
     {
-        var note = MemberNote.Load(path);
+        var metadata = MemberMetadata.Load(path);
         var hasIdentity = HasIdentityFile(path);
         var identity = hasIdentity ? DirectoryOwner.Read(path) : null;
-        return new(note, hasIdentity)
+        return new(metadata, hasIdentity)
         {
             Identity = identity,
-            IsForceInterrupted = identity is not null && note?.IsForced() == true
-                && identity.ClusterId != note.ClusterId,
+            IsForceInterrupted = identity is not null && metadata?.IsForced() == true
+                && identity.ClusterId != metadata.ClusterId,
             WasForced = File.Exists(Path.Combine(path, ForcedCluster.DoneName)),
-            Replaced = hasIdentity && DirectoryNote.Read(path, IdentityWatch.ReplacedFileName) is { } text
+            Replaced = hasIdentity && DirectoryNote.Read(path, IdentityMonitor.ReplacedFileName) is { } text
                 ? Encoding.UTF8.GetString(text).TrimEnd()
                 : null,
         };
     }
 
     /// <summary>The first row that matches wins.</summary>
-    public StartCase CaseFor(ServerOptions options) => Note switch
+    public StartCase CaseFor(ServerOptions options) => Metadata switch
     {
         _ when options.ForcesNewCluster && !HasIdentity => StartCase.RefuseForceWithoutData,
-        not null when !HasIdentity && Note.Name != options.Name => StartCase.RefuseOtherNode,
+        not null when !HasIdentity && Metadata.Name != options.Name => StartCase.RefuseOtherNode,
         { Token: { } token } when options.JoinUrls.Count == 0 && token != options.InitialClusterToken =>
             StartCase.RefuseOtherToken,
         _ when IsForceInterrupted => StartCase.ResumeForce,
         _ when options.ForcesNewCluster && !WasForced => StartCase.Force,
         _ when Replaced is not null => StartCase.RefuseReplaced,
-        not null when !IsLeftover(Note, options) => StartCase.Restart,
+        not null when !IsLeftover(Metadata, options) => StartCase.Restart,
         _ when options.JoinUrls.Count > 0 => StartCase.Join,
         _ when options.IsExistingCluster && !HasIdentity => StartCase.JoinAsAdded,
         _ when options.JoinsAutomatically && !HasIdentity => StartCase.AutoJoin,
@@ -89,6 +89,7 @@ internal sealed record DirectoryState(MemberNote? Note, bool HasIdentity)
     };
 
     /// <summary>A copied member.json has no data behind it, so it must not override the configured members.</summary>
-    private bool IsLeftover(MemberNote note, ServerOptions options) => !HasIdentity && !note.IsJoined
-        && (options.JoinUrls.Count > 0 || note.ClusterId != MemberNote.Initial(options, note.Snapshot).ClusterId);
+    private bool IsLeftover(MemberMetadata metadata, ServerOptions options) => !HasIdentity && !metadata.IsJoined
+        && (options.JoinUrls.Count > 0
+            || metadata.ClusterId != MemberMetadata.Initial(options, metadata.Snapshot).ClusterId);
 }

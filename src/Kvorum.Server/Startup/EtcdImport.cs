@@ -116,13 +116,14 @@ public static class EtcdImport
         }
 
         import = import with { RevisionIncrease = Math.Max(import.RevisionIncrease, import.RevisionIncreaseMin) };
-        return Fill(target, options, content, MemberNote.Initial(options, import.NameOf(content.Hash)), import);
+        return Fill(target, options, content, MemberMetadata.Initial(options, import.NameOf(content.Hash)), import);
     }
 
     internal static EtcdImportResult Fill(
-        RestoreTarget target, ServerOptions options, SnapshotContent content, MemberNote note, EtcdImportOptions import)
+        RestoreTarget target, ServerOptions options, SnapshotContent content, MemberMetadata metadata,
+        EtcdImportOptions import)
     {
-        using var directory = InitialDirectory.Open(NodeSettings.Of(options, note));
+        using var directory = InitialDirectory.Open(NodeSettings.Of(options, metadata));
         using var loaded = content.Load(import.RevisionIncrease, import.IsCompacted);
         var auth = loaded.State.Auth;
         var result = new EtcdImportResult(
@@ -142,8 +143,8 @@ public static class EtcdImport
         import.Cancel.ThrowIfCancellationRequested();
         var former = content.Members.Select(
             member => ServerMember.Of(member.Name, member.Id, member.PeerUrls is [var url, ..] ? url : null));
-        note = note.WithFormerMembers(note.FormerMembers ?? former);
-        target.Complete(note with { Format = loaded.State.ClusterVersion });
+        metadata = metadata.WithFormerMembers(metadata.FormerMembers ?? former);
+        target.Complete(metadata with { Format = loaded.State.ClusterVersion });
         return result;
     }
 }

@@ -18,14 +18,14 @@ namespace Kvorum.Server;
 /// </remarks>
 internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 {
-    private const string NoteName = DataPathCheck.EtcdRestoreFileName;
+    private const string MarkerName = DataPathCheck.EtcdRestoreFileName;
     private const string LockName = "etcd-restore.lock";
 
     private readonly string _path = options.DataPath;
 
-    private bool IsConverted => File.Exists(At(NoteName));
+    private bool IsConverted => File.Exists(At(MarkerName));
 
-    private bool HoldsNode => File.Exists(At(MemberNote.FileName));
+    private bool HoldsNode => File.Exists(At(MemberMetadata.FileName));
 
     /// <summary>
     /// Converts a new restore. Any other directory is left for <see cref="DataPathCheck"/> to validate.
@@ -48,11 +48,11 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 
         if (IsConverted && File.Exists(At("member/snap/db")))
         {
-            logger.EtcdDatabaseIsOutdated(TypedText.Quote(At("member")));
+            logger.EtcdDatabaseIsOutdated(UserInputText.Quote(At("member")));
         }
 
-        return IsConverted && MemberNote.Load(_path) is { Token: { } token } note
-            ? WithRestoredUrl(options with { InitialClusterToken = token }, note)
+        return IsConverted && MemberMetadata.Load(_path) is { Token: { } token } metadata
+            ? WithRestoredUrl(options with { InitialClusterToken = token }, metadata)
             : options;
     }
 
@@ -60,9 +60,9 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     /// Uses the restored peer URL if the configured one is a wildcard. etcd needs no advertised URL after a restore, so
     /// it may default to the listen URL.
     /// </summary>
-    private static ServerOptions WithRestoredUrl(ServerOptions options, MemberNote note) =>
+    private static ServerOptions WithRestoredUrl(ServerOptions options, MemberMetadata metadata) =>
         options.InitialCluster is [{ PeerUrl.Host: "0.0.0.0" or "[::]" }]
-        && note.Members.FirstOrDefault(member => member.Node == note.Node)?.PeerUrl is { } restored
+        && metadata.Members.FirstOrDefault(member => member.Node == metadata.Node)?.PeerUrl is { } restored
             ? options with { InitialCluster = [new(options.Name, restored)] }
             : options;
 
@@ -71,7 +71,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     private static Uri PeerUrlOf(EtcdSnapshotMember member) =>
         member.PeerUrls[0].StartsWith("unix", StringComparison.Ordinal) ? SocketUrl.ParseUnix(member.PeerUrls[0])
         : Uri.TryCreate(member.PeerUrls[0], UriKind.Absolute, out var url) ? url
-        : throw new InvalidDataException($"Expected a peer URL, found {TypedText.Quote(member.PeerUrls[0])}.");
+        : throw new InvalidDataException($"Expected a peer URL, found {UserInputText.Quote(member.PeerUrls[0])}.");
 
     private string At(string name) => Path.Combine(_path, name);
 
@@ -85,7 +85,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             if (IsConverted && HoldsNode)
             {
                 throw new IOException(
-                    $"{TypedText.Quote(_path)} holds data of Kvorum and of an etcd that has run since; nothing was "
+                    $"{UserInputText.Quote(_path)} holds data of Kvorum and of an etcd that has run since; nothing was "
                     + "changed. Move member/ away to keep Kvorum's data, or restore a snapshot of etcd's.");
             }
 
@@ -96,9 +96,9 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         var written = File.GetLastWriteTimeUtc(Path.Combine(logDirectory, RestoredLog.FileName));
         var former = new FormerFiles(options);
         var ids = $"{log.ClusterId:x16} {log.Node:x16}";
-        var noted = Encoding.ASCII.GetString(DirectoryNote.Read(_path, NoteName) ?? []).Split('\n');
+        var marker = Encoding.ASCII.GetString(DirectoryNote.Read(_path, MarkerName) ?? []).Split('\n');
         var isInUse = IsConverted
-            ? HoldsNode && noted is [var same, var time, ..] && (same, time) == (ids, Text(written))
+            ? HoldsNode && marker is [var same, var time, ..] && (same, time) == (ids, Text(written))
             // A node ran here since.
             : DataPathCheck.HoldsNode(_path) && written <= File.GetLastWriteTimeUtc(At("lock"));
         if (isInUse && !former.IsBeingMoved)
@@ -107,7 +107,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         }
 
         using var held = new FileDisk().TryLock(At(LockName))
-            ?? throw new IOException($"{TypedText.Quote(_path)} is in use by another process.");
+            ?? throw new IOException($"{UserInputText.Quote(_path)} is in use by another process.");
         using var content = SnapshotContent.OpenDatabase(At("member/snap/db"), cancel);
 
         // Reads all of the database, so a damaged one is refused before anything moves.
@@ -115,39 +115,39 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 
         // Detect a copied directory: copying changes all timestamps, including our marker's, whereas a restore changes
         // only etcd's.
-        if (HoldsNode && !former.IsBeingMoved && noted is [var formerIds, var formerTime, var formerHash, ..]
-            && (formerIds, formerHash) == (ids, hash) && formerTime != Text(File.GetLastWriteTimeUtc(At(NoteName))))
+        if (HoldsNode && !former.IsBeingMoved && marker is [var formerIds, var formerTime, var formerHash, ..]
+            && (formerIds, formerHash) == (ids, hash) && formerTime != Text(File.GetLastWriteTimeUtc(At(MarkerName))))
         {
-            SaveNote(ids, written, hash);
+            SaveMarker(ids, written, hash);
             return;
         }
 
         // Clients and tokens detect a restore by a new cluster id. Only a single member can include the time in it,
         // because several would not agree.
-        var note = NoteOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
+        var metadata = MetadataOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
         if (HoldsNode || former.IsBeingMoved)
         {
-            logger.DataReplacedByRestore(TypedText.Quote(former.MoveAside()));
+            logger.DataReplacedByRestore(UserInputText.Quote(former.MoveAside()));
         }
 
-        SaveNote(ids, written, hash);
+        SaveMarker(ids, written, hash);
         using var target = new RestoreTarget(_path, At("member"), mayHoldOtherFiles: true);
-        var result = EtcdImport.Fill(target, options, content, note, new EtcdImportOptions { Cancel = cancel });
+        var result = EtcdImport.Fill(target, options, content, metadata, new EtcdImportOptions { Cancel = cancel });
         logger.RestoreConverted(
-            result.Revision, result.KeyCount, note.Members.Count, result.IsAuthEnabled ? "on" : "off");
+            result.Revision, result.KeyCount, metadata.Members.Count, result.IsAuthEnabled ? "on" : "off");
     }
 
-    private void SaveNote(string ids, DateTime written, string hash)
+    private void SaveMarker(string ids, DateTime written, string hash)
     {
-        DirectoryNote.Save(_path, NoteName, Encoding.ASCII.GetBytes($"{ids}\n{Text(written)}\n{hash}\n"));
-        File.SetLastWriteTimeUtc(At(NoteName), written);
+        DirectoryNote.Save(_path, MarkerName, Encoding.ASCII.GetBytes($"{ids}\n{Text(written)}\n{hash}\n"));
+        File.SetLastWriteTimeUtc(At(MarkerName), written);
     }
 
     /// <summary>
     /// Builds the node's metadata, keeping etcd's member ids. A single member takes its name and URL from the flags,
     /// because it is often restored with the defaults.
     /// </summary>
-    private MemberNote NoteOf(RestoredLog log, string origin)
+    private MemberMetadata MetadataOf(RestoredLog log, string origin)
     {
         var token = $"etcd-{log.ClusterId:x16}";
         ServerMember[] members = log.Members.Count == 1

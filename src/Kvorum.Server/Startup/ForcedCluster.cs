@@ -19,7 +19,7 @@ internal static class ForcedCluster
     public const string DoneName = "force-new-cluster.done";
 
     /// <summary>Records whether this start had the flag, so that a supervisor's restart forces nothing.</summary>
-    public static void NoteFlag(ServerOptions options)
+    public static void RecordFlag(ServerOptions options)
     {
         if (options.ForcesNewCluster)
         {
@@ -34,17 +34,17 @@ internal static class ForcedCluster
     /// <param name="check">Gets the node's future identity before anything changes, and throws to refuse it.</param>
     /// <returns>The node's new identity; null if it is its cluster's only member, so that nothing changes.</returns>
     /// <exception cref="IOException">The directory has lost data.</exception>
-    public static async Task<MemberNote?> ConvertAsync(
-        ServerOptions options, DirectoryState state, StartLock held, Func<MemberNote, Task> check, ILogger logger)
+    public static async Task<MemberMetadata?> ConvertAsync(
+        ServerOptions options, DirectoryState state, StartLock held, Func<MemberMetadata, Task> check, ILogger logger)
     {
         var path = options.DataPath;
         var isInterrupted = state.IsForceInterrupted;
-        var note = state.Note ?? MemberNote.Initial(options, snapshot: null);
+        var metadata = state.Metadata ?? MemberMetadata.Initial(options, snapshot: null);
         var identity = state.Identity!; // A directory without one is refused earlier.
-        var former = note with { ClusterId = identity.ClusterId, Node = identity.Node };
+        var former = metadata with { ClusterId = identity.ClusterId, Node = identity.Node };
         var alone = options with { InitialCluster = [new(options.Name, MemberUrl.OwnPeerUrl(options))] };
-        var origin = MemberNote.ForcedPrefix + RandomNumberGenerator.GetHexString(32, lowercase: true);
-        var next = isInterrupted ? note : MemberNote.Initial(alone, origin) with { Format = note.Format };
+        var origin = MemberMetadata.ForcedPrefix + RandomNumberGenerator.GetHexString(32, lowercase: true);
+        var next = isInterrupted ? metadata : MemberMetadata.Initial(alone, origin) with { Format = metadata.Format };
         var conversion = new ClusterConversion(
             NodeSettings.Of(options, former) with { TakeOverLock = held.Lend }, NodeSettings.Of(options, next));
         if (isInterrupted)
@@ -56,7 +56,7 @@ internal static class ForcedCluster
             return null;
         }
 
-        new FileDisk().Delete(Path.Combine(path, IdentityWatch.ReplacedFileName));
+        new FileDisk().Delete(Path.Combine(path, IdentityMonitor.ReplacedFileName));
 
         // The directory stays: it selects the engine, which then loads the snapshot.
         conversion.Finish(() => FormerFiles.Empty(Path.Combine(path, "engine")));
@@ -66,7 +66,7 @@ internal static class ForcedCluster
         async Task CommitAsync()
         {
             var members = conversion.Members.Select(one => ServerMember.Of(one.Name, one.Node, one.PeerUrl));
-            next = next.WithFormerMembers(members.Concat(note.FormerMembers ?? []));
+            next = next.WithFormerMembers(members.Concat(metadata.FormerMembers ?? []));
             await check(next).ConfigureAwait(false);
             next.Save(path);
         }

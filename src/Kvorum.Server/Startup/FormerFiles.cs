@@ -15,9 +15,10 @@ internal sealed class FormerFiles(ServerOptions options)
     /// </summary>
     private static readonly string[] Data =
     [
-        MemberNote.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap", "engine",
-        "new-cluster", ForcedCluster.DoneName, WalDirectory.NoteName, Mirror.MirrorClaim.FileName, AppliedFile.Name,
-        IdentityWatch.ReplacedFileName, SplitRecord.FileName,
+        MemberMetadata.FileName, "identity", "loss.txt", "flight.txt", "wal", "wal.mended", "wal.damaged", "snap",
+        "engine",
+        "new-cluster", ForcedCluster.DoneName, WalDirectory.IdFileName, Mirror.MirrorClaim.FileName, AppliedFile.Name,
+        IdentityMonitor.ReplacedFileName, SplitRecord.FileName,
     ];
 
     private readonly FileDisk _disk = new();
@@ -61,7 +62,7 @@ internal sealed class FormerFiles(ServerOptions options)
         Move(path, Staging, Data);
         if (options.WalPath is { } log && Directory.Exists(Path.Combine(log, "wal")))
         {
-            Move(log, name, ["wal", WalDirectory.NoteName]);
+            Move(log, name, ["wal", WalDirectory.IdFileName]);
         }
 
         Directory.Move(Path.Combine(path, Staging), Path.Combine(path, name));
@@ -70,7 +71,7 @@ internal sealed class FormerFiles(ServerOptions options)
     }
 
     private IDisposable Lock() => _disk.TryLock(Path.Combine(options.DataPath, "lock"))
-        ?? throw new IOException($"{TypedText.Quote(options.DataPath)} is in use by another process.");
+        ?? throw new IOException($"{UserInputText.Quote(options.DataPath)} is in use by another process.");
 
     private void Move(string directory, string subdirectory, string[] names)
     {

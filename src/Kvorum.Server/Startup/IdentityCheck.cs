@@ -16,30 +16,31 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
 
     /// <summary>Describes a restored or forced node that is about to start for the first time.</summary>
     /// <param name="recorded">The clusters in its <see cref="SplitRecord"/>.</param>
-    public static OwnIdentity AtFirstStart(ServerOptions options, MemberNote note, IReadOnlyList<ulong> recorded) =>
-        new(IdentityPhase.FirstStart, note.ClusterId, note.Node, MemberUrl.OwnPeerUrl(options))
+    public static OwnIdentity AtFirstStart(
+        ServerOptions options, MemberMetadata metadata, IReadOnlyList<ulong> recorded) =>
+        new(IdentityPhase.FirstStart, metadata.ClusterId, metadata.Node, MemberUrl.OwnPeerUrl(options))
         {
             Process = ProcessLine.None with { SplitClusters = recorded },
-            IsUnused = note.Members.Count > 1,
+            IsUnused = metadata.Members.Count > 1,
             IgnoresRunningCluster = options.IgnoresRunningCluster,
         };
 
     /// <summary>Whether the directory comes from a backup or a forced cluster, and no node has run in it.</summary>
-    public bool IsFirstStart(MemberNote note) =>
-        note.Snapshot is not null && !HoldsLog(options.DataPath) && !HoldsLog(options.WalPath ?? options.DataPath);
+    public bool IsFirstStart(MemberMetadata metadata) =>
+        metadata.Snapshot is not null && !HoldsLog(options.DataPath) && !HoldsLog(options.WalPath ?? options.DataPath);
 
     /// <summary>Asks the members that a restored or forced node knows of whether their cluster still works.</summary>
-    /// <param name="note">Of the node in its new cluster.</param>
+    /// <param name="metadata">Of the node in its new cluster.</param>
     /// <exception cref="IOException">It does, and has a member at this node's address.</exception>
-    public async Task RequireNoPredecessorAsync(MemberNote note, bool isForced, CancellationToken cancel)
+    public async Task RequireNoPredecessorAsync(MemberMetadata metadata, bool isForced, CancellationToken cancel)
     {
         var recorded = SplitRecord.Read(options.DataPath);
-        var own = AtFirstStart(options, note, recorded);
+        var own = AtFirstStart(options, metadata, recorded);
 
         // A restore of several members is never refused, so it need not wait for responses.
         var known = own is { IsUnused: true, IgnoresRunningCluster: false }
             ? []
-            : await KnownMembersAsync(note, cancel).ConfigureAwait(false);
+            : await KnownMembersAsync(metadata, cancel).ConfigureAwait(false);
         var contacts = Contact.Of(ContactReason.Expected, known)
             .Where(contact => !MemberUrl.IsSameAddress(contact.Url, _address));
         var all = await IdentityProbe.AskAsync(own, contacts, tls.Peers, cancel).ConfigureAwait(false);
@@ -56,7 +57,7 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
 
         if (verdicts is [(var running, IdentityVerdict.YieldToPredecessor), ..])
         {
-            throw new IOException(IdentityWatch.PredecessorText(options, note, running, isForced));
+            throw new IOException(IdentityMonitor.PredecessorText(options, metadata, running, isForced));
         }
 
         foreach (var cluster in clusters)
@@ -68,20 +69,21 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
     /// <summary>Asks the node's last and its present peer URL who is there.</summary>
     /// <returns>The member's metadata with the present URL, which the caller saves.</returns>
     /// <exception cref="IOException">This node responds.</exception>
-    public async Task<MemberNote> RequireNoDuplicateAsync(
-        MemberNote note, DirectoryOwner? identity, CancellationToken cancel)
+    public async Task<MemberMetadata> RequireNoDuplicateAsync(
+        MemberMetadata metadata, DirectoryOwner? identity, CancellationToken cancel)
     {
-        var last = note.MovedTo ?? note.Members.FirstOrDefault(member => member.Node == note.Node)?.PeerUrl ?? _address;
-        var own = new OwnIdentity(IdentityPhase.Start, note.ClusterId, note.Node, _address)
+        var last = metadata.MovedTo
+            ?? metadata.Members.FirstOrDefault(member => member.Node == metadata.Node)?.PeerUrl ?? _address;
+        var own = new OwnIdentity(IdentityPhase.Start, metadata.ClusterId, metadata.Node, _address)
         {
             Incarnation = identity?.SharedIncarnation,
         };
 
         // A cluster of one has no votes to confuse. Nobody else has an address that this node could bind.
-        Contact[] contacts = (identity is not null ? own.Incarnation is null : note.Members.Count <= 1) ? [] :
+        Contact[] contacts = (identity is not null ? own.Incarnation is null : metadata.Members.Count <= 1) ? [] :
         [
-            new(ContactReason.OwnAddress, note.Name, note.Node, _address),
-            new(ContactReason.LastAddress, note.Name, note.Node, last),
+            new(ContactReason.OwnAddress, metadata.Name, metadata.Node, _address),
+            new(ContactReason.LastAddress, metadata.Name, metadata.Node, last),
         ];
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
         limit.CancelAfter(DuplicateTimeout);
@@ -90,18 +92,18 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         cancel.ThrowIfCancellationRequested();
         if (Array.Find(all, other => IdentityRule.Decide(own, other, all) is not IdentityVerdict.Serve) is { } running)
         {
-            throw new IOException(IdentityWatch.DuplicateText(note, running.Contact.Url));
+            throw new IOException(IdentityMonitor.DuplicateText(metadata, running.Contact.Url));
         }
 
-        return MemberUrl.IsSameAddress(last, _address) ? note : note with { MovedTo = _address };
+        return MemberUrl.IsSameAddress(last, _address) ? metadata : metadata with { MovedTo = _address };
     }
 
     /// <summary>A member whose --force-new-cluster was refused has stayed, and may need to be forced later.</summary>
-    public void ForgetRefusedForce(MemberNote note)
+    public void ForgetRefusedForce(MemberMetadata metadata)
     {
-        if (SplitRecord.Read(options.DataPath) is var clusters && clusters.Contains(note.ClusterId))
+        if (SplitRecord.Read(options.DataPath) is var clusters && clusters.Contains(metadata.ClusterId))
         {
-            SplitRecord.Save(options.DataPath, clusters.Except([note.ClusterId]));
+            SplitRecord.Save(options.DataPath, clusters.Except([metadata.ClusterId]));
         }
     }
 
@@ -115,12 +117,12 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         && (url.IsLoopback || (url.HostNameType is not UriHostNameType.Dns && url.Host == bound.Host)));
 
     /// <summary>A copy with a name and an address of its own leaves the members of its source alone.</summary>
-    private async Task<IEnumerable<ServerMember>> KnownMembersAsync(MemberNote note, CancellationToken cancel)
+    private async Task<IEnumerable<ServerMember>> KnownMembersAsync(MemberMetadata metadata, CancellationToken cancel)
     {
-        var former = note.FormerMembers ?? [];
+        var former = metadata.FormerMembers ?? [];
         var known = options.InitialCluster.Select(one => new ServerMember(one.Name, 0, one.PeerUrl))
-            .Concat(note.Members);
-        if (former.Any(member => member.Name == note.Name || MemberUrl.IsSameAddress(member.PeerUrl, _address)))
+            .Concat(metadata.Members);
+        if (former.Any(member => member.Name == metadata.Name || MemberUrl.IsSameAddress(member.PeerUrl, _address)))
         {
             return known.Concat(former);
         }

@@ -53,7 +53,7 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
 
     /// <summary>Decides who the node is, asking other nodes where necessary, and saves the result.</summary>
     /// <exception cref="IOException">The directory or the cluster refuses this node, or no member responds.</exception>
-    public async Task<MemberNote> RunAsync(DirectoryState state, CancellationToken cancel)
+    public async Task<MemberMetadata> RunAsync(DirectoryState state, CancellationToken cancel)
     {
         var start = state.CaseFor(options);
         if (start is StartCase.Force or StartCase.ResumeForce)
@@ -65,41 +65,41 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
             if (forced is not null)
             {
                 // The conversion has replaced both files. The new identity has met no peer, so it has no duplicate.
-                state = state with { Note = forced, Identity = null };
+                state = state with { Metadata = forced, Identity = null };
             }
         }
 
-        var note = await IdentifyAsync(start, state, cancel).ConfigureAwait(false);
-        RequireOwner(state.Identity, note);
-        if (start is StartCase.Restart && _identity.IsFirstStart(note))
+        var metadata = await IdentifyAsync(start, state, cancel).ConfigureAwait(false);
+        RequireOwner(state.Identity, metadata);
+        if (start is StartCase.Restart && _identity.IsFirstStart(metadata))
         {
-            await _identity.RequireNoPredecessorAsync(note, isForced: false, cancel).ConfigureAwait(false);
+            await _identity.RequireNoPredecessorAsync(metadata, isForced: false, cancel).ConfigureAwait(false);
         }
 
-        note = await _identity.RequireNoDuplicateAsync(note, state.Identity, cancel).ConfigureAwait(false);
+        metadata = await _identity.RequireNoDuplicateAsync(metadata, state.Identity, cancel).ConfigureAwait(false);
         EnsureLocked(options, held);
         WalLock ??= WalDirectory.Claim(options);
-        var decided = await Renaming.DecideAsync(options, note, held, logger).ConfigureAwait(false);
+        var decided = await Renaming.DecideAsync(options, metadata, held, logger).ConfigureAwait(false);
 
-        if (decided != state.Note)
+        if (decided != state.Metadata)
         {
             decided.Save(options.DataPath);
         }
 
         if (start is StartCase.Restart)
         {
-            _identity.ForgetRefusedForce(note);
-            WarnOfIgnoredSettings(note);
+            _identity.ForgetRefusedForce(metadata);
+            WarnOfIgnoredSettings(metadata);
         }
 
         return decided;
     }
 
     /// <summary>Ends the start once the node is open, because opening it can still refuse the directory.</summary>
-    public static void Complete(ServerOptions options, MemberNote note, int memberCount, ILogger logger)
+    public static void Complete(ServerOptions options, MemberMetadata metadata, int memberCount, ILogger logger)
     {
-        ForcedCluster.NoteFlag(options);
-        if (ReplacementClaim.IsWithheld(note, options, memberCount))
+        ForcedCluster.RecordFlag(options);
+        if (ReplacementClaim.IsWithheld(metadata, options, memberCount))
         {
             logger.RestoredAlone();
         }
@@ -122,59 +122,62 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         }
     }
 
-    private async Task<MemberNote> IdentifyAsync(StartCase start, DirectoryState state, CancellationToken cancel) =>
+    private async Task<MemberMetadata> IdentifyAsync(StartCase start, DirectoryState state, CancellationToken cancel) =>
         start switch
         {
             StartCase.Bootstrap => null,
-            StartCase.Join => await new JoinQuestion(options, logger, time).AskAsync(tls, cancel).ConfigureAwait(false),
+            StartCase.Join => await new JoinClient(options, logger, time).JoinAsync(tls, cancel).ConfigureAwait(false),
             StartCase.JoinAsAdded =>
-                await new PeerQuestion(options, tls, logger, time).AskAsync(cancel).ConfigureAwait(false),
+                await new MembershipDiscovery(options, tls, logger, time).DiscoverAsync(cancel).ConfigureAwait(false),
             StartCase.AutoJoin =>
                 await new AutoJoin(options, tls, logger, time).TryJoinAsync(cancel).ConfigureAwait(false),
-            _ => state.Note,
-        } ?? MemberNote.Initial(options, snapshot: null);
+            _ => state.Metadata,
+        } ?? MemberMetadata.Initial(options, snapshot: null);
 
     /// <summary>Refuses settings or a member.json that name another node than the one that wrote the log.</summary>
-    private void RequireOwner(DirectoryOwner? owner, MemberNote note)
+    private void RequireOwner(DirectoryOwner? owner, MemberMetadata metadata)
     {
-        if (owner is not null && (owner.ClusterId != note.ClusterId || owner.Node != note.Node))
+        if (owner is not null && (owner.ClusterId != metadata.ClusterId || owner.Node != metadata.Node))
         {
             throw new DataDirectoryException(
-                $"{options.DataPath}: expected cluster {note.ClusterId:x}, node {note.Node:x}; found cluster "
+                $"{options.DataPath}: expected cluster {metadata.ClusterId:x}, node {metadata.Node:x}; found cluster "
                 + $"{owner.ClusterId:x}, node {owner.Node:x}. Each node needs its own data directory. If "
-                + $"{MemberNote.FileName} is lost, use the --name and --initial-cluster of the node's first start.");
+                + $"{MemberMetadata.FileName} is lost, use the --name and --initial-cluster of the node's first "
+                + "start.");
         }
     }
 
-    private void WarnOfIgnoredSettings(MemberNote note)
+    private void WarnOfIgnoredSettings(MemberMetadata metadata)
     {
         if (options.ForcesNewCluster)
         {
             logger.NewClusterNotForcedAgain();
         }
 
-        if (note.Token is not null && note.Members.Count > 0 && note.Name == options.Name && !options.JoinsAutomatically
-            && ServerIdentity.ClusterId(note.Token, options.InitialCluster, note.Snapshot) != note.ClusterId)
+        if (metadata.Token is not null && metadata.Members.Count > 0 && metadata.Name == options.Name
+            && !options.JoinsAutomatically
+            && ServerIdentity.ClusterId(metadata.Token, options.InitialCluster, metadata.Snapshot)
+                != metadata.ClusterId)
         {
-            logger.InitialClusterIgnored(note.Name, note.ClusterId.ToString("x16", null));
+            logger.InitialClusterIgnored(metadata.Name, metadata.ClusterId.ToString("x16", null));
         }
     }
 
     private static string? RefusalOf(ServerOptions options, DirectoryState state) => state.CaseFor(options) switch
     {
-        StartCase.RefuseOtherNode when state.Note is { } note =>
-            $"{options.DataPath}: expected the data of node {options.Name}, found that of node {note.Name} (id "
-            + $"{note.Node:x16}) of cluster {note.ClusterId:x16}. Each node needs its own data directory; to run as "
-            + $"that node, use --name {note.Name}.",
-        StartCase.RefuseOtherToken when state.Note is { } note =>
+        StartCase.RefuseOtherNode when state.Metadata is { } metadata =>
+            $"{options.DataPath}: expected the data of node {options.Name}, found that of node {metadata.Name} (id "
+            + $"{metadata.Node:x16}) of cluster {metadata.ClusterId:x16}. Each node needs its own data directory; to "
+            + $"run as that node, use --name {metadata.Name}.",
+        StartCase.RefuseOtherToken when state.Metadata is { } metadata =>
             $"{options.DataPath}: expected the data of a cluster with the token '{options.InitialClusterToken}', found "
-            + $"that of node {note.Name} of cluster {note.ClusterId:x16} with the token '{note.Token}'. Use another "
-            + "--data-dir for another cluster.",
+            + $"that of node {metadata.Name} of cluster {metadata.ClusterId:x16} with the token '{metadata.Token}'. "
+            + "Use another --data-dir for another cluster.",
         StartCase.RefuseForceWithoutData =>
-            $"--force-new-cluster: expected a node's data in {TypedText.Quote(options.DataPath)}, found none. Is the "
-            + "volume mounted?",
+            $"--force-new-cluster: expected a node's data in {UserInputText.Quote(options.DataPath)}, found none. Is "
+            + "the volume mounted?",
         StartCase.RefuseReplaced =>
-            $"{Path.Combine(options.DataPath, IdentityWatch.ReplacedFileName)}: {state.Replaced}",
+            $"{Path.Combine(options.DataPath, IdentityMonitor.ReplacedFileName)}: {state.Replaced}",
         _ => null,
     };
 }

@@ -19,7 +19,7 @@ internal sealed class RestoreTarget : IDisposable
 
     private static readonly string[] OwnFiles =
     [
-        "lock", "identity", "identity.tmp", MemberNote.FileName + ".tmp", RestoreRecord.FileName,
+        "lock", "identity", "identity.tmp", MemberMetadata.FileName + ".tmp", RestoreRecord.FileName,
         RestoreRecord.FileName + ".tmp",
     ];
 
@@ -75,7 +75,7 @@ internal sealed class RestoreTarget : IDisposable
         if (IsIncomplete(path))
         {
             throw new IOException(
-                $"{TypedText.Quote(path)} holds an incomplete restore or import. Wait for it to finish; if it was "
+                $"{UserInputText.Quote(path)} holds an incomplete restore or import. Wait for it to finish; if it was "
                 + "killed, run it again, which removes its files first.");
         }
 
@@ -89,16 +89,16 @@ internal sealed class RestoreTarget : IDisposable
     /// <summary>
     /// Completes the restore by writing member.json. Call it with the directory locked and all other files durable.
     /// </summary>
-    public void Complete(MemberNote note)
+    public void Complete(MemberMetadata metadata)
     {
         try
         {
-            note.Save(_path);
+            metadata.Save(_path);
             _isComplete = true;
         }
         catch (IOException)
         {
-            File.Delete(At(MemberNote.FileName));
+            File.Delete(At(MemberMetadata.FileName));
             throw;
         }
     }
@@ -133,7 +133,7 @@ internal sealed class RestoreTarget : IDisposable
     }
 
     private static bool IsIncomplete(string path) =>
-        File.Exists(Path.Combine(path, MarkerName)) && !File.Exists(Path.Combine(path, MemberNote.FileName));
+        File.Exists(Path.Combine(path, MarkerName)) && !File.Exists(Path.Combine(path, MemberMetadata.FileName));
 
     /// <summary>
     /// Lists a directory, ignoring entries that a new volume may have, such as lost+found and .snapshot.
@@ -170,7 +170,7 @@ internal sealed class RestoreTarget : IDisposable
         {
             var found = DataPathCheck.HoldsNode(_path) ? "the data of a node"
                 : DataPathCheck.EtcdDatabaseIn(_path) is not null ? "the data of etcd"
-                : TypedText.Quote(Path.GetRelativePath(_path, entry));
+                : UserInputText.Quote(Path.GetRelativePath(_path, entry));
             throw new IOException(
                 $"{_path}: expected a new or empty directory, found {found} in it. Nothing was changed: use another "
                 + "--data-dir, or move the files away.");

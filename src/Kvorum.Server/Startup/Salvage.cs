@@ -35,7 +35,7 @@ internal sealed class Salvage : IDisposable
                 || DataPathCheck.HoldsNode(dataPath)))
             {
                 throw new IOException(
-                    $"{TypedText.Quote(dataPath)}: expected the data directory of a node, found none.");
+                    $"{UserInputText.Quote(dataPath)}: expected the data directory of a node, found none.");
             }
 
             Lock(dataPath, "lock");
@@ -74,7 +74,7 @@ internal sealed class Salvage : IDisposable
             }
 
             using var snapshot = SnapshotFile.Create(capture, state.Members, new ScratchFile(scratchPath, 0), cancel);
-            using var saved = new SavedFile(file, new FileDisk());
+            using var saved = new AtomicFile(file, new FileDisk());
             snapshot.WriteTo(saved.Content, cancel.ThrowIfCancellationRequested);
             saved.Publish(() => SnapshotContent.Verify(saved.Content, file, cancel.ThrowIfCancellationRequested));
             return new SalvageResult(
@@ -115,7 +115,7 @@ internal sealed class Salvage : IDisposable
         if (_disk.Exists(path))
         {
             _locks.Add(_disk.TryLock(path) ?? throw new IOException(
-                $"{TypedText.Quote(directory)} is in use by another process. Stop the node, or back it up with "
+                $"{UserInputText.Quote(directory)} is in use by another process. Stop the node, or back it up with "
                 + "'kvorum snapshot save'."));
         }
     }
@@ -133,14 +133,14 @@ internal sealed class Salvage : IDisposable
         {
             var isElsewhere = id is not null || new FileInfo(Path.Combine(_dataPath, "wal")).LinkTarget is not null;
             return !isElsewhere || Directory.Exists(own) ? Checked(own) : throw new IOException(
-                $"The node's log is not at {TypedText.Quote(own)}. Mount that volume, or give --wal-dir. {IfLost}");
+                $"The node's log is not at {UserInputText.Quote(own)}. Mount that volume, or give --wal-dir. {IfLost}");
         }
 
         var below = Path.Combine(walPath, "wal");
         var log = RealPath.Of(Directory.Exists(below) ? below : walPath);
-        return !Directory.Exists(log) ? throw new IOException($"--wal-dir: {TypedText.Quote(log)} does not exist.")
+        return !Directory.Exists(log) ? throw new IOException($"--wal-dir: {UserInputText.Quote(log)} does not exist.")
             : !HasSegments(log) && HasSegments(own) ? throw new IOException(
-                $"--wal-dir: {TypedText.Quote(walPath)} holds no log, but {TypedText.Quote(own)} does.")
+                $"--wal-dir: {UserInputText.Quote(walPath)} holds no log, but {UserInputText.Quote(own)} does.")
             : Checked(log);
 
         bool HasSegments(string path) => Directory.Exists(path) && Directory.EnumerateFiles(path, "*.wal").Any();
@@ -149,8 +149,8 @@ internal sealed class Salvage : IDisposable
             || other == id
                 ? path
                 : throw new IOException(
-                    $"{TypedText.Quote(path)} is the log of another data directory: their files "
-                    + $"{WalDirectory.NoteName} differ. {IfLost}");
+                    $"{UserInputText.Quote(path)} is the log of another data directory: their files "
+                    + $"{WalDirectory.IdFileName} differ. {IfLost}");
     }
 
     /// <summary>
@@ -161,11 +161,11 @@ internal sealed class Salvage : IDisposable
     {
         try
         {
-            var json = ReadNote(_dataPath, MemberNote.FileName);
-            var note = JsonSerializer.Deserialize(json, ServerJson.Default.MemberNote);
+            var json = ReadSmallFile(_dataPath, MemberMetadata.FileName);
+            var metadata = JsonSerializer.Deserialize(json, ServerJson.Default.MemberMetadata);
             return
             [
-                .. (note?.Members ?? []).OfType<ServerMember>().DistinctBy(member => member.Node).Select(member =>
+                .. (metadata?.Members ?? []).OfType<ServerMember>().DistinctBy(member => member.Node).Select(member =>
                     new MemberStatus(member.Node, IsVoter: true, false, false, 0, 0, "")
                     {
                         Address = new(member.Node, member.Name, member.PeerUrl?.AbsoluteUri.TrimEnd('/') ?? "", []),
@@ -180,10 +180,12 @@ internal sealed class Salvage : IDisposable
 
     /// <returns>Null if it is missing or damaged.</returns>
     private Guid? ReadId(string directory) =>
-        Guid.TryParse(ReadNote(directory, WalDirectory.NoteName).AsSpan().TrimEnd("\n"u8), out var id) ? id : null;
+        Guid.TryParse(ReadSmallFile(directory, WalDirectory.IdFileName).AsSpan().TrimEnd("\n"u8), out var id)
+            ? id
+            : null;
 
     /// <returns>No bytes if it is missing or unreadable.</returns>
-    private byte[] ReadNote(string directory, string name)
+    private byte[] ReadSmallFile(string directory, string name)
     {
         try
         {

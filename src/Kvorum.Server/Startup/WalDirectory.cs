@@ -12,7 +12,7 @@ namespace Kvorum.Server;
 internal static class WalDirectory
 {
     /// <summary>The name of the id file in both directories.</summary>
-    public const string NoteName = "wal-dir.id";
+    public const string IdFileName = "wal-dir.id";
 
     public const string LockName = "wal-dir.lock";
 
@@ -27,18 +27,18 @@ internal static class WalDirectory
         var log = LogOf(options);
         var isLinked = link is not null
             && log == Path.TrimEndingDirectorySeparator(Path.GetFullPath(link, options.DataPath));
-        var shown = TypedText.Quote(options.WalPath ?? "");
-        if (DirectoryNote.Read(options.DataPath, NoteName) is { } id)
+        var shown = UserInputText.Quote(options.WalPath ?? "");
+        if (DirectoryNote.Read(options.DataPath, IdFileName) is { } id)
         {
             if (log is null || (link is not null && !isLinked) || (link is null && Directory.Exists(own)))
             {
                 throw Refusal(
-                    $"expected {TypedText.Quote(Path.GetDirectoryName(link) ?? "")}, which holds this node's log, "
+                    $"expected {UserInputText.Quote(Path.GetDirectoryName(link) ?? "")}, which holds this node's log, "
                     + $"found {(log is null ? "none" : shown)}. If the log was moved, update the link {own}.");
             }
 
             if (!Directory.Exists(log)
-                || DirectoryNote.Read(options.WalPath ?? "", NoteName)?.SequenceEqual(id) != true)
+                || DirectoryNote.Read(options.WalPath ?? "", IdFileName)?.SequenceEqual(id) != true)
             {
                 throw Missing(options);
             }
@@ -51,18 +51,18 @@ internal static class WalDirectory
         {
             if (link is not null || HasEntries(own))
             {
-                var from = TypedText.ShellWord(own);
-                var to = TypedText.ShellWord(log);
+                var from = UserInputText.ShellWord(own);
+                var to = UserInputText.ShellWord(log);
                 throw Refusal(
-                    $"this node keeps its log in {TypedText.Quote(own)}. To move it, create {shown} and run: "
+                    $"this node keeps its log in {UserInputText.Quote(own)}. To move it, create {shown} and run: "
                     + $"mv {from} {to} && ln -s {to} {from}");
             }
 
             if (HasEntries(log))
             {
                 throw Refusal(
-                    $"{shown} holds a log that does not belong to {TypedText.Quote(options.DataPath)}. Is that volume "
-                    + "mounted? If the data directory is meant to be new, move the old log away.");
+                    $"{shown} holds a log that does not belong to {UserInputText.Quote(options.DataPath)}. Is that "
+                    + "volume mounted? If the data directory is meant to be new, move the old log away.");
             }
 
             if (Directory.Exists(options.WalPath) && Directory.EnumerateFiles(options.WalPath, "*.wal").Any()
@@ -85,12 +85,12 @@ internal static class WalDirectory
         var disk = new FileDisk();
         disk.CreateDirectory(path);
         var held = disk.TryLock(Path.Combine(path, LockName))
-            ?? throw Refusal($"{TypedText.Quote(path)} is in use by another process.");
+            ?? throw Refusal($"{UserInputText.Quote(path)} is in use by another process.");
         try
         {
             Check(options);
             var own = Path.Combine(options.DataPath, LogName);
-            var isClaimed = DirectoryNote.Read(options.DataPath, NoteName) is not null;
+            var isClaimed = DirectoryNote.Read(options.DataPath, IdFileName) is not null;
             if (new FileInfo(own).LinkTarget is null)
             {
                 disk.CreateDirectory(log);
@@ -107,8 +107,8 @@ internal static class WalDirectory
             {
                 // Write the data directory's id last, so that the claim is repeated after an earlier crash.
                 var id = Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(32, lowercase: true)}\n");
-                DirectoryNote.Save(path, NoteName, id);
-                DirectoryNote.Save(options.DataPath, NoteName, id);
+                DirectoryNote.Save(path, IdFileName, id);
+                DirectoryNote.Save(options.DataPath, IdFileName, id);
             }
 
             return held;
@@ -131,7 +131,8 @@ internal static class WalDirectory
         {
             throw Refusal(
                 "this account may not create symbolic links. Create a junction in PowerShell, and start again: "
-                + $"New-Item -ItemType Junction -Path {TypedText.ShellWord(own)} -Target {TypedText.ShellWord(log)}");
+                + $"New-Item -ItemType Junction -Path {UserInputText.ShellWord(own)} -Target "
+                + $"{UserInputText.ShellWord(log)}");
         }
     }
 
@@ -152,9 +153,9 @@ internal static class WalDirectory
         Directory.Exists(directory) && Directory.EnumerateFiles(directory).Any();
 
     private static IOException Missing(ServerOptions options) => Refusal(
-        $"{TypedText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the log is "
-        + $"lost, move {TypedText.Quote(options.DataPath)} away and use --join, so that the node recovers from its "
-        + "peers. Without peers or a backup, use 'kvorum snapshot salvage'.");
+        $"{UserInputText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the "
+        + $"log is lost, move {UserInputText.Quote(options.DataPath)} away and use --join, so that the node recovers "
+        + "from its peers. Without peers or a backup, use 'kvorum snapshot salvage'.");
 
     private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
 }

@@ -5,7 +5,7 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server.Rest;
 
 /// <summary>A request's description of a member to add.</summary>
-internal sealed record MemberWish(string Name, string PeerUrl, IReadOnlyList<string> ClientUrls, bool StaysLearner)
+internal sealed record NewMemberSpec(string Name, string PeerUrl, IReadOnlyList<string> ClientUrls, bool StaysLearner)
 {
     public MemberAddress ToAddress(ulong node) => new(node, Name, PeerUrl, ClientUrls);
 }
@@ -22,7 +22,7 @@ internal static class MembersJson
     public static int ToleratedOf(int voters) => Math.Max(0, (voters - 1) / 2);
 
     /// <exception cref="ProblemException">A property is missing, unknown or wrong.</exception>
-    public static MemberWish ReadWish(JsonElement root, bool mayStayLearner)
+    public static NewMemberSpec ReadSpec(JsonElement root, bool mayStayLearner)
     {
         ReadOnlySpan<string> known = ["name", "peerUrl", "clientUrls", "learner"];
         JsonInput.CheckObject(root, "Body", mayStayLearner ? known : known[..^1]);
@@ -45,7 +45,7 @@ internal static class MembersJson
         }
 
         var staysLearner = root.TryGetProperty("learner", out var learner) && FlagOf(learner, "learner");
-        return new MemberWish(name, peerUrl, clientUrls, staysLearner);
+        return new NewMemberSpec(name, peerUrl, clientUrls, staysLearner);
     }
 
     public static string ReadPeerUrl(JsonElement root)

@@ -52,7 +52,7 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     private Task GetJsonAsync(HttpContext http, RequestTarget target)
     {
         QueryOptions.Parse(target.Query, QueryFields.None);
-        var isForRoot = ClientRequest.Of(http).Caller.Check(new Need(Access.Root)) is Refusal.None;
+        var isForRoot = ClientRequest.Of(http).Caller.Check(new AccessRequirement(Access.Root)) is Refusal.None;
         return JsonResponse.SendAsync(http, new StatusResponse(Report(isForRoot, http.Request)));
     }
 

@@ -25,7 +25,7 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     public Func<(ulong Peer, PeerTraffic Traffic)[]> PeerTraffic { get; init; } = () => [];
 
     /// <summary>Null on a node without a mirror.</summary>
-    public MirrorBoard? Mirror { get; init; }
+    public MirrorStatusPublisher? Mirror { get; init; }
 
     /// <summary>Returns null on a node without scheduled backups.</summary>
     public Func<BackupStatus?> Backup { get; init; } = () => null;

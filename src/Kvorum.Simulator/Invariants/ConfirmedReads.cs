@@ -28,7 +28,7 @@ internal sealed class ConfirmedReads
         }
 
         Take(term, input);
-        var wrong = CheckAnswers(node, membership, before, effects);
+        var problem = CheckAnswers(node, membership, before, effects);
         for (var i = 0; i < effects.Send.Count; i++)
         {
             if (effects.Send[i] is Heartbeat heartbeat)
@@ -37,7 +37,7 @@ internal sealed class ConfirmedReads
             }
         }
 
-        return wrong;
+        return problem;
     }
 
     private void Take(Term term, Input input)
@@ -64,18 +64,18 @@ internal sealed class ConfirmedReads
         for (var i = 0; i < effects.Reads.Count; i++)
         {
             var read = effects.Reads[i];
-            if (read.Accepted && CheckAnswer(node, (0, read.RequestId), membership, before) is { } wrong)
+            if (read.Accepted && CheckAnswer(node, (0, read.RequestId), membership, before) is { } problem)
             {
-                return wrong;
+                return problem;
             }
         }
 
         for (var i = 0; i < effects.Send.Count; i++)
         {
             if (effects.Send[i] is ReadIndexReply { Accepted: true } reply
-                && CheckAnswer(node, (reply.To.Value, reply.RequestId), membership, before) is { } wrong)
+                && CheckAnswer(node, (reply.To.Value, reply.RequestId), membership, before) is { } problem)
             {
-                return wrong;
+                return problem;
             }
         }
 

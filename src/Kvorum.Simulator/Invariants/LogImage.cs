@@ -40,14 +40,14 @@ internal sealed class LogImage
     /// <summary>Adds an entry; one at or below the end replaces the tail from there on.</summary>
     public void Append(EntryId id, ulong chain)
     {
-        var place = (int)(id.Index.Value - Start.Index.Value - 1);
-        if (place == _entries.Length)
+        var position = (int)(id.Index.Value - Start.Index.Value - 1);
+        if (position == _entries.Length)
         {
-            Array.Resize(ref _entries, place * 2);
+            Array.Resize(ref _entries, position * 2);
         }
 
-        _entries[place] = (id.Term.Value, chain);
-        _count = place + 1;
+        _entries[position] = (id.Term.Value, chain);
+        _count = position + 1;
     }
 
     /// <summary>Whether an entry can be added at this index: not before the log, and without a gap.</summary>

@@ -29,7 +29,7 @@ internal sealed class NodeRecord
     public bool IsDamagedOnce { get; private set; }
 
     /// <summary>Counts the node's starts.</summary>
-    public int Life { get; private set; }
+    public int StartCount { get; private set; }
 
     public ReplicaView View { get; set; }
 
@@ -96,7 +96,7 @@ internal sealed class NodeRecord
 
     public void AddMembership(LogIndex index, Membership membership) => _memberships.Add((index, membership));
 
-    public void CutMemberships(LogIndex from)
+    public void TruncateMemberships(LogIndex from)
     {
         while (_memberships.Count > 1 && _memberships[^1].Index >= from)
         {
@@ -105,7 +105,7 @@ internal sealed class NodeRecord
     }
 
     /// <summary>Queues a log write, which is added to <see cref="Durable"/> once it is synced.</summary>
-    public void Ask(WriteId write, bool isReset, EntryId id, ulong chain) =>
+    public void QueueWrite(WriteId write, bool isReset, EntryId id, ulong chain) =>
         _unsynced.Enqueue(new DurableStep(write, isReset, id, chain));
 
     public void Sync(WriteId last)
@@ -151,7 +151,7 @@ internal sealed class NodeRecord
     /// <summary>Resets the per-process state when the node starts.</summary>
     public void Begin(in ReplicaView view, RecoveredState recovered)
     {
-        Life++;
+        StartCount++;
         IsRunning = true;
         View = view;
         LedTerm = default;

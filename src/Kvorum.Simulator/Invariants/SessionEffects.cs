@@ -11,12 +11,12 @@ internal sealed class SessionEffects
 {
     private readonly Dictionary<UInt128, ulong> _lastUsed = [];
     private readonly Dictionary<(UInt128, ulong), (LogIndex Index, CommandStatus Status, long Revision, long Count)>
-        _answers = [];
+        _responses = [];
 
     /// <returns>Whether the result is a repeated response or a session error.</returns>
-    public bool Applied(LogIndex index, Command command, in CommandResult result, out string? wrong)
+    public bool Applied(LogIndex index, Command command, in CommandResult result, out string? problem)
     {
-        wrong = null;
+        problem = null;
         if (command is ExpireSessions { LastUsedBefore: var before })
         {
             Expire(before);
@@ -36,7 +36,7 @@ internal sealed class SessionEffects
         if (result.Status is CommandStatus.UnknownSession or CommandStatus.SequenceTooOld
             or CommandStatus.SequenceReused)
         {
-            wrong = isKnown && result.Status is CommandStatus.UnknownSession
+            problem = isKnown && result.Status is CommandStatus.UnknownSession
                 ? $"The command at index {index} was refused because its session is unknown; it was used before."
                 : null;
             return true;
@@ -49,20 +49,20 @@ internal sealed class SessionEffects
 
         _lastUsed[stamp.Client] = index.Value;
         if (result.Status is CommandStatus.SpaceExceeded
-            || _answers.TryAdd((stamp.Client, stamp.Sequence), (index, result.Status, result.Revision, result.Count)))
+            || _responses.TryAdd((stamp.Client, stamp.Sequence), (index, result.Status, result.Revision, result.Count)))
         {
             return false;
         }
 
-        var first = _answers[(stamp.Client, stamp.Sequence)];
+        var first = _responses[(stamp.Client, stamp.Sequence)];
         if ((first.Status, first.Revision, first.Count) == (result.Status, result.Revision, result.Count))
         {
             return true;
         }
 
-        wrong = $"The command at index {index} duplicates the one at index {first.Index} and returned {result.Status}, "
-            + $"revision {result.Revision}, count {result.Count}, after {first.Status}, {first.Revision}, "
-            + $"{first.Count}: it took effect twice.";
+        problem = $"The command at index {index} duplicates the one at index {first.Index} and returned "
+            + $"{result.Status}, revision {result.Revision}, count {result.Count}, after {first.Status}, "
+            + $"{first.Revision}, {first.Count}: it took effect twice.";
         return true;
     }
 
@@ -80,7 +80,7 @@ internal sealed class SessionEffects
         foreach (var client in idle)
         {
             _lastUsed.Remove(client);
-            for (var sequence = 1UL; _answers.Remove((client, sequence)); sequence++)
+            for (var sequence = 1UL; _responses.Remove((client, sequence)); sequence++)
             {
                 // A client numbers its commands without gaps.
             }

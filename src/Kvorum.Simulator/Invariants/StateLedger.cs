@@ -20,15 +20,15 @@ internal sealed class StateLedger
     /// <returns>The violated invariant with an explanation, or null.</returns>
     public (string Rule, string Text)? Applied(int node, in LogEntry entry, in CommandResult result)
     {
-        var place = (int)entry.Index.Value - 1;
-        if (place > _results.Count)
+        var position = (int)entry.Index.Value - 1;
+        if (position > _results.Count)
         {
             return ("R4", $"Node {node} applied index {entry.Index}; no node applied the previous one.");
         }
 
-        if (place < _results.Count)
+        if (position < _results.Count)
         {
-            var first = _results[place];
+            var first = _results[position];
             return first == (result.Status, result.Revision, result.Count)
                 ? null
                 : ("R11", $"Node {node} applied index {entry.Index} with result {result.Status}, revision "
@@ -40,10 +40,10 @@ internal sealed class StateLedger
         if (entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command)
             && command is not null)
         {
-            var repeats = _sessions.Applied(entry.Index, command, result, out var wrong);
-            if ((wrong ?? _revisions.Applied(entry.Index, command, result, repeats)) is { } text)
+            var repeats = _sessions.Applied(entry.Index, command, result, out var problem);
+            if ((problem ?? _revisions.Applied(entry.Index, command, result, repeats)) is { } text)
             {
-                return (wrong is null ? "K2" : "K3", text);
+                return (problem is null ? "K2" : "K3", text);
             }
         }
 
@@ -54,13 +54,13 @@ internal sealed class StateLedger
     /// <summary>R11: the running hash after an entry is the same everywhere.</summary>
     public string? Hashed(int node, LogIndex index, ulong hash)
     {
-        var place = index.Value;
-        if (_hashes.TryAdd(place, (hash, node)))
+        var position = index.Value;
+        if (_hashes.TryAdd(position, (hash, node)))
         {
             return null;
         }
 
-        var first = _hashes[place];
+        var first = _hashes[position];
         return first.Hash == hash
             ? null
             : $"Node {node} has state hash {hash:x} at index {index}; node {first.Node} had {first.Hash:x}.";

@@ -19,7 +19,7 @@ internal static class CompactionWorkload
     /// <summary>The bound on how many revisions into the past a client reads or compacts.</summary>
     private const int RevisionsMax = 20;
 
-    public static void Draw(KeyedChance random, SimSettings settings, List<PlannedOperation> operations)
+    public static void Draw(KeyedRandom random, SimSettings settings, List<PlannedOperation> operations)
     {
         if (settings.CompactionsPerMinute == 0)
         {
@@ -31,23 +31,23 @@ internal static class CompactionWorkload
         for (var at = CompactionsBegin; at < Workload.End(settings); at += gap)
         {
             turn++;
-            var chance = new ChanceSource(random, ChanceStream.Workload, 0x3000000UL + (ulong)turn);
-            new Turn(settings, chance, turn, operations).Draw(at + chance.Between(0, gap - 1));
+            var rng = new RandomSequence(random, RandomStreamId.Workload, 0x3000000UL + (ulong)turn);
+            new Turn(settings, rng, turn, operations).Draw(at + rng.Between(0, gap - 1));
         }
     }
 
-    private sealed class Turn(SimSettings settings, ChanceSource chance, int turn, List<PlannedOperation> operations)
+    private sealed class Turn(SimSettings settings, RandomSequence rng, int turn, List<PlannedOperation> operations)
     {
         private int _next = NumberFirst + (turn * NumbersPerTurn);
 
         public void Draw(long at)
         {
-            var client = Workload.Client(settings, chance, at);
-            var kind = chance.Below(8);
+            var client = Workload.Client(settings, rng, at);
+            var kind = rng.Below(8);
             if (kind < 4)
             {
                 // If the delete removes a key, the client then compacts exactly at the delete's revision.
-                Add(client, at, new Step(StepKind.Delete, Workload.Register(settings, chance, at), null, null));
+                Add(client, at, new Step(StepKind.Delete, Workload.Register(settings, rng, at), null, null));
                 Compact(client, at, 0);
             }
             else if (kind < 7)
@@ -55,15 +55,15 @@ internal static class CompactionWorkload
                 Compact(client, at, Distance());
             }
 
-            if (chance.Below(4) == 0)
+            if (rng.Below(4) == 0)
             {
                 Compact(client, at, 0);
             }
 
-            for (var reads = chance.Below(4); reads > 0; reads--)
+            for (var reads = rng.Below(4); reads > 0; reads--)
             {
-                var reader = chance.Below(2) == 0 ? client : Workload.Client(settings, chance, at);
-                Read(reader, at + chance.Between(0, 20_000));
+                var reader = rng.Below(2) == 0 ? client : Workload.Client(settings, rng, at);
+                Read(reader, at + rng.Between(0, 20_000));
             }
         }
 
@@ -72,25 +72,25 @@ internal static class CompactionWorkload
 
         private void Read(int client, long at)
         {
-            var key = Workload.Register(settings, chance, at);
+            var key = Workload.Register(settings, rng, at);
             var read = new Step(StepKind.ReadAt, key, Distance().ToString(CultureInfo.InvariantCulture), null);
-            if (chance.Below(2) == 0)
+            if (rng.Below(2) == 0)
             {
                 Add(client, at, read);
             }
             else
             {
-                var written = Workload.Register(settings, chance, at);
+                var written = Workload.Register(settings, rng, at);
                 Add(client, at, read, new Step(StepKind.Write, written, $"v{_next}", null));
             }
         }
 
-        private int Distance() => chance.Below(10) == 0 ? 1 + chance.Below(3) : -chance.Below(RevisionsMax);
+        private int Distance() => rng.Below(10) == 0 ? 1 + rng.Below(3) : -rng.Below(RevisionsMax);
 
         private void Add(int client, long at, params Step[] steps)
         {
             var isRead = steps is [{ Kind: StepKind.ReadAt }];
-            var isLocal = isRead && chance.Below(2) == 0;
+            var isLocal = isRead && rng.Below(2) == 0;
             operations.Add(new PlannedOperation(_next++, client, at, steps, isLocal, !isRead));
         }
     }

@@ -20,11 +20,11 @@ internal static class LeaseWorkload
     private const long Second = 1_000_000;
 
     /// <summary>The delay in microseconds before each write that follows a grant.</summary>
-    private const long Moment = 1_000;
+    private const long WriteGap = 1_000;
 
     private static readonly int[] Seconds = [1, 1, 2, 2, 5, 10];
 
-    public static void Draw(KeyedChance random, SimSettings settings, List<PlannedOperation> operations)
+    public static void Draw(KeyedRandom random, SimSettings settings, List<PlannedOperation> operations)
     {
         if (settings.LeasesPerMinute == 0)
         {
@@ -36,31 +36,31 @@ internal static class LeaseWorkload
         for (var at = LeasesBegin; at < settings.SafetyPhase; at += gap)
         {
             lease++;
-            var chance = new ChanceSource(random, ChanceStream.Workload, 0x2000000UL + (ulong)lease);
-            new Life(settings, chance, lease, operations).Draw(at + chance.Between(0, gap - 1));
+            var rng = new RandomSequence(random, RandomStreamId.Workload, 0x2000000UL + (ulong)lease);
+            new Life(settings, rng, lease, operations).Draw(at + rng.Between(0, gap - 1));
         }
 
-        DrawTtlWrites(new ChanceSource(random, ChanceStream.Workload, 0x2000000UL), settings, operations);
+        DrawTtlWrites(new RandomSequence(random, RandomStreamId.Workload, 0x2000000UL), settings, operations);
     }
 
     /// <summary>
     /// Generates writes with a TTL, both to keys that others overwrite and delete and to a few that are left to expire.
     /// </summary>
-    private static void DrawTtlWrites(ChanceSource chance, SimSettings settings, List<PlannedOperation> operations)
+    private static void DrawTtlWrites(RandomSequence rng, SimSettings settings, List<PlannedOperation> operations)
     {
         var count = settings.TtlWritesPerMinute * settings.SafetyPhase / (60 * Second);
         for (var number = NumberFirst - (int)count; number < NumberFirst; number++)
         {
-            var at = chance.Between(0, settings.SafetyPhase - 1);
-            var key = chance.Below(2) == 0 ? $"k.ttl{chance.Below(4)}" : Workload.Register(settings, chance, at);
-            var write = new Step(StepKind.Write, key, $"v{number}", null) { TtlSeconds = chance.Pick(Seconds) };
-            var client = Workload.Client(settings, chance, at);
+            var at = rng.Between(0, settings.SafetyPhase - 1);
+            var key = rng.Below(2) == 0 ? $"k.ttl{rng.Below(4)}" : Workload.Register(settings, rng, at);
+            var write = new Step(StepKind.Write, key, $"v{number}", null) { TtlSeconds = rng.Pick(Seconds) };
+            var client = Workload.Client(settings, rng, at);
             operations.Add(new PlannedOperation(number, client, at, [write], false, true));
         }
     }
 
     /// <summary>Generates the operations of one lease, from its grant to its expiry or revocation.</summary>
-    private sealed class Life(SimSettings settings, ChanceSource chance, int lease, List<PlannedOperation> operations)
+    private sealed class Life(SimSettings settings, RandomSequence rng, int lease, List<PlannedOperation> operations)
     {
         private readonly string _id = lease.ToString(CultureInfo.InvariantCulture);
         private readonly string _key = $"k.lease{lease / LeasesPerKey}";
@@ -71,44 +71,44 @@ internal static class LeaseWorkload
 
         public void Draw(long at)
         {
-            var seconds = chance.Pick(Seconds);
-            _client = Workload.Client(settings, chance, at);
+            var seconds = rng.Pick(Seconds);
+            _client = Workload.Client(settings, rng, at);
             Add(at, new Step(StepKind.Grant, _id, seconds.ToString(CultureInfo.InvariantCulture), null));
-            for (var keys = 1 + chance.Below(3); keys > 0; keys--)
+            for (var keys = 1 + rng.Below(3); keys > 0; keys--)
             {
-                at += Moment;
+                at += WriteGap;
                 Write(at);
             }
 
-            var end = chance.Below(4) switch
+            var end = rng.Below(4) switch
             {
                 0 => at,
-                1 => KeepAtTheBrink(at, seconds),
-                _ => Keep(at, seconds),
+                1 => RenewNearExpiry(at, seconds),
+                _ => RenewRegularly(at, seconds),
             };
-            for (var reads = chance.Below(4); reads > 0; reads--)
+            for (var reads = rng.Below(4); reads > 0; reads--)
             {
                 var over = end + (seconds * Second) + Election;
-                Add(chance.Between(over - Second, over + Second), new Step(StepKind.Read, _key, null, null));
+                Add(rng.Between(over - Second, over + Second), new Step(StepKind.Read, _key, null, null));
             }
 
-            if (chance.Below(3) == 0)
+            if (rng.Below(3) == 0)
             {
-                Add(chance.Between(at, end + (seconds * Second)), new Step(StepKind.TimeToLive, _id, null, null));
+                Add(rng.Between(at, end + (seconds * Second)), new Step(StepKind.TimeToLive, _id, null, null));
             }
 
-            if (chance.Below(4) == 0)
+            if (rng.Below(4) == 0)
             {
-                Add(end + chance.Between(0, seconds * Second), new Step(StepKind.Revoke, _id, null, null));
+                Add(end + rng.Between(0, seconds * Second), new Step(StepKind.Revoke, _id, null, null));
             }
         }
 
         /// <summary>
         /// Renews the lease three times per TTL, as real clients do, and then stops. Returns the last renewal's time.
         /// </summary>
-        private long Keep(long at, int seconds)
+        private long RenewRegularly(long at, int seconds)
         {
-            for (var rounds = 1 + chance.Below(8); rounds > 0; rounds--)
+            for (var rounds = 1 + rng.Below(8); rounds > 0; rounds--)
             {
                 at += seconds * Second / 3;
                 Add(at, new Step(StepKind.KeepAlive, _id, null, null));
@@ -121,12 +121,12 @@ internal static class LeaseWorkload
         /// Plans renewals that race with the expiry, which the leader proposes one election timeout after the TTL. A
         /// random offset covers the time that it takes to commit and apply a renewal.
         /// </summary>
-        private long KeepAtTheBrink(long at, int seconds)
+        private long RenewNearExpiry(long at, int seconds)
         {
-            for (var rounds = 1 + chance.Below(3); rounds > 0; rounds--)
+            for (var rounds = 1 + rng.Below(3); rounds > 0; rounds--)
             {
                 at += (seconds * Second) + Election;
-                var late = chance.Between(-settings.TickMicroseconds, chance.Pick([5_000, 40_000, 300_000]));
+                var late = rng.Between(-settings.TickMicroseconds, rng.Pick([5_000, 40_000, 300_000]));
                 Add(at + late, new Step(StepKind.KeepAlive, _id, null, null));
             }
 
@@ -138,9 +138,9 @@ internal static class LeaseWorkload
         /// </summary>
         private void Write(long at)
         {
-            var key = chance.Below(2) == 0 ? _key : Workload.Register(settings, chance, at);
+            var key = rng.Below(2) == 0 ? _key : Workload.Register(settings, rng, at);
             var write = new Step(StepKind.Write, key, $"v{_next}", null) { Lease = lease };
-            if (chance.Below(4) == 0)
+            if (rng.Below(4) == 0)
             {
                 Add(at, new Step(StepKind.CompareValue, key, null, null), write);
             }
@@ -154,7 +154,7 @@ internal static class LeaseWorkload
         {
             if (at < Workload.End(settings))
             {
-                var client = chance.Below(8) == 0 ? Workload.Client(settings, chance, at) : _client;
+                var client = rng.Below(8) == 0 ? Workload.Client(settings, rng, at) : _client;
                 var hasSession = steps[0].Kind is not (StepKind.TimeToLive or StepKind.Read)
                     && (steps[0].Kind is not StepKind.KeepAlive || lease % 4 == 0);
                 operations.Add(new PlannedOperation(_next++, client, at, steps, false, hasSession));

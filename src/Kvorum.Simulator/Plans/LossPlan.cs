@@ -23,20 +23,20 @@ internal static class LossPlan
 
     public static Fault Draw(ulong seed, SimSettings settings)
     {
-        var chance = Source(seed);
-        chance.Below(Share);
+        var rng = Source(seed);
+        rng.Below(Share);
         var voters = settings.Voters;
         var places = Enumerable.Range(1, voters).ToList();
-        chance.Shuffle(places);
+        rng.Shuffle(places);
 
         // Never wipe all voters: that would be indistinguishable from creating a new cluster.
-        var kind = voters > 1 ? chance.Pick([FaultKind.WipedMajority, FaultKind.RottenCopies]) : FaultKind.RottenCopies;
+        var kind = voters > 1 ? rng.Pick([FaultKind.WipedMajority, FaultKind.RottenCopies]) : FaultKind.RottenCopies;
         var most = kind is FaultKind.WipedMajority ? voters - 1 : voters;
-        var count = (int)chance.Between(Math.Min(most, voters / 2 + 1), most);
-        var at = chance.Between(settings.SafetyPhase / 4, settings.SafetyPhase * 9 / 10);
-        var spread = chance.Pick([0L, 0, 20_000, 2_000_000]);
-        return new Fault((int)kind << 16, kind, at, spread, [.. places.Take(count)], chance.Pick([1L, 1, 4, 16]));
+        var count = (int)rng.Between(Math.Min(most, voters / 2 + 1), most);
+        var at = rng.Between(settings.SafetyPhase / 4, settings.SafetyPhase * 9 / 10);
+        var spread = rng.Pick([0L, 0, 20_000, 2_000_000]);
+        return new Fault((int)kind << 16, kind, at, spread, [.. places.Take(count)], rng.Pick([1L, 1, 4, 16]));
     }
 
-    private static ChanceSource Source(ulong seed) => new(new KeyedChance(seed), ChanceStream.Loss, 0);
+    private static RandomSequence Source(ulong seed) => new(new KeyedRandom(seed), RandomStreamId.Loss, 0);
 }

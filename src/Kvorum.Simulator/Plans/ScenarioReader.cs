@@ -282,7 +282,7 @@ internal sealed class ScenarioReader
     }
 
     private static int Node(string word) =>
-        (int)Number(word, 1, SimSettings.PlacesMax, $"node numbers from 1 to {SimSettings.PlacesMax}");
+        (int)Number(word, 1, SimSettings.NodeSlotsMax, $"node numbers from 1 to {SimSettings.NodeSlotsMax}");
 
     private static int Count(string word, string expected) => (int)Number(word, 0, int.MaxValue, expected);
 

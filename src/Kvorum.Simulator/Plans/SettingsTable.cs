@@ -21,7 +21,7 @@ internal static class SettingsTable
     /// The shortest liveness or convergence phase: the time within which a majority must respond and replicas must
     /// converge.
     /// </summary>
-    private const long PromiseMin = 20_000_000;
+    private const long DeadlinePhaseMin = 20_000_000;
 
     private const long PhaseMax = 600_000_000;
 
@@ -38,7 +38,7 @@ internal static class SettingsTable
         new("voters", s => s.Voters, (s, v) => s with { Voters = (int)v }, Min: 1, Max: SimSettings.VotersMax),
         new(
             "learners", s => s.Learners,
-            (s, v) => s with { Learners = (int)v }, Max: SimSettings.PlacesMax - SimSettings.VotersMax),
+            (s, v) => s with { Learners = (int)v }, Max: SimSettings.NodeSlotsMax - SimSettings.VotersMax),
         new(
             "tick-us", s => s.TickMicroseconds,
             (s, v) => s with { TickMicroseconds = (int)v }, Min: 1_000, Max: 1_000_000),
@@ -104,10 +104,10 @@ internal static class SettingsTable
             (s, v) => s with { SafetyPhase = v }, Min: SafetyPhaseMin, Max: PhaseMax),
         new(
             "liveness-phase-us", s => s.LivenessPhase,
-            (s, v) => s with { LivenessPhase = v }, Min: PromiseMin, Max: PhaseMax),
+            (s, v) => s with { LivenessPhase = v }, Min: DeadlinePhaseMin, Max: PhaseMax),
         new(
             "convergence-phase-us", s => s.ConvergencePhase,
-            (s, v) => s with { ConvergencePhase = v }, Min: PromiseMin, Max: PhaseMax),
+            (s, v) => s with { ConvergencePhase = v }, Min: DeadlinePhaseMin, Max: PhaseMax),
     ];
 
     private static readonly Setting[] OfItsSurroundings =
@@ -122,7 +122,7 @@ internal static class SettingsTable
         new("reorder-ppm", s => s.ReorderPerMillion, (s, v) => s with { ReorderPerMillion = (int)v }, Max: MillionMax),
         new("delay-min-us", s => s.DelayMin, (s, v) => s with { DelayMin = (int)v }, Max: DistanceMax),
         new("site-delay-us", s => s.SiteDelay, (s, v) => s with { SiteDelay = (int)v }, Max: DistanceMax),
-        new("sites", s => s.Sites, (s, v) => s with { Sites = (int)v }, Min: 1, Max: SimSettings.PlacesMax),
+        new("sites", s => s.Sites, (s, v) => s with { Sites = (int)v }, Min: 1, Max: SimSettings.NodeSlotsMax),
         new("link-bytes-per-second", s => s.LinkBytesPerSecond, (s, v) => s with { LinkBytesPerSecond = (int)v }),
         new("delay-mean-us", s => s.DelayMean, (s, v) => s with { DelayMean = (int)v }, Max: DelayMax),
         new(
@@ -139,12 +139,12 @@ internal static class SettingsTable
         new(
             "clock-drift-ppm", s => s.ClockDriftPerMillion,
             (s, v) => s with { ClockDriftPerMillion = (int)v }, Min: -MillionMax, Max: MillionMax),
-        new("new-builds", s => s.NewBuilds, (s, v) => s with { NewBuilds = (int)v }, Max: SimSettings.PlacesMax),
+        new("new-builds", s => s.NewBuilds, (s, v) => s with { NewBuilds = (int)v }, Max: SimSettings.NodeSlotsMax),
         new(
             "auth-changes-per-minute", s => s.AuthChangesPerMinute,
             (s, v) => s with { AuthChangesPerMinute = (int)v }, Max: 60_000),
         new("leader-priorities", s => s.LeaderPriorities, (s, v) => s with { LeaderPriorities = (int)v }),
-        new("slow-member", s => s.SlowMember, (s, v) => s with { SlowMember = (int)v }, Max: SimSettings.PlacesMax),
+        new("slow-member", s => s.SlowMember, (s, v) => s with { SlowMember = (int)v }, Max: SimSettings.NodeSlotsMax),
         new("slow-part", s => s.SlowPart, (s, v) => s with { SlowPart = (int)v }, Max: 2),
         new("windows-disk", s => s.HasWindowsDisk ? 1 : 0, (s, v) => s with { HasWindowsDisk = v != 0 }, Max: 1),
         new("watchers", s => s.Watchers, (s, v) => s with { Watchers = (int)v }, Max: 16),

@@ -7,7 +7,7 @@ namespace Kvorum.Simulator;
 public sealed record SimSettings
 {
     /// <summary>The maximum number of nodes in a run, including those that join or leave.</summary>
-    internal const int PlacesMax = 12;
+    internal const int NodeSlotsMax = 12;
 
     /// <summary>The maximum number of voters, initially or after membership changes.</summary>
     public const int VotersMax = 7;
@@ -109,7 +109,7 @@ public sealed record SimSettings
     /// <summary>
     /// The number of sites, to which nodes are assigned round-robin. By default each node has its own.
     /// </summary>
-    public int Sites { get; init; } = PlacesMax;
+    public int Sites { get; init; } = NodeSlotsMax;
 
     /// <summary>Messages whose delay is 10 to 1,000 times the mean.</summary>
     public int HeavyTailPerMillion { get; init; }
@@ -167,9 +167,9 @@ public sealed record SimSettings
     /// <summary>The number of the active seeded bug, or 0. Seeded bugs need a build with -p:Mutants=true.</summary>
     public int Mutant { get; init; }
 
-    internal int PriorityOf(int place) => LeaderPriorities == 0
+    internal int PriorityOf(int slot) => LeaderPriorities == 0
         ? Node.NodeOptions.LeaderPriorityDefault
-        : Enumerable.Range(1, place - 1).Aggregate(LeaderPriorities, (digits, _) => digits / 10) % 10;
+        : Enumerable.Range(1, slot - 1).Aggregate(LeaderPriorities, (digits, _) => digits / 10) % 10;
 }
 
 /// <summary>How often a kind of fault is planned, per simulated minute, and how long it lasts.</summary>

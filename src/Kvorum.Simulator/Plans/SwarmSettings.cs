@@ -59,112 +59,112 @@ internal static class SwarmSettings
 
     public static SimSettings Draw(ulong seed)
     {
-        var chance = new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 0);
-        var isCalm = chance.Below(20) == 0;
-        var settings = Network(chance, Cluster(chance), isCalm);
-        settings = WithPatience(settings) with { IsBeyondTolerance = LossPlan.IsBeyondTolerance(seed) };
+        var rng = new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 0);
+        var isCalm = rng.Below(20) == 0;
+        var settings = Network(rng, Cluster(rng), isCalm);
+        settings = WithLongerTimeout(settings) with { IsBeyondTolerance = LossPlan.IsBeyondTolerance(seed) };
         settings = isCalm ? settings : settings with
         {
-            Faults = Faults(chance, Kinds),
-            ApplyDelayMean = chance.Pick([0, 0, 0, 0, 20_000, 300_000]),
+            Faults = Faults(rng, Kinds),
+            ApplyDelayMean = rng.Pick([0, 0, 0, 0, 20_000, 300_000]),
         };
-        settings = Members(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 1), settings, isCalm);
-        settings = isCalm ? settings : Disks(new(new KeyedChance(seed), ChanceStream.Settings, 30), settings);
-        settings = Sessions(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 2), settings);
-        settings = Memory(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 20), settings);
-        settings = Distance(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 36), settings);
-        settings = BusyJoin(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 37), settings);
-        settings = Watchers(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 3), settings);
-        settings = Upgrades(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 38), settings, isCalm);
-        settings = Auth(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 39), settings);
-        settings = Placement(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 60), settings);
-        var notices = new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 40);
+        settings = Members(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 1), settings, isCalm);
+        settings = isCalm ? settings : Disks(new(new KeyedRandom(seed), RandomStreamId.Settings, 30), settings);
+        settings = Sessions(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 2), settings);
+        settings = Memory(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 20), settings);
+        settings = Distance(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 36), settings);
+        settings = BusyJoin(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 37), settings);
+        settings = Watchers(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 3), settings);
+        settings = Upgrades(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 38), settings, isCalm);
+        settings = Auth(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 39), settings);
+        settings = Placement(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 60), settings);
+        var notices = new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 40);
         settings = settings with { DefersCommitNotices = notices.Below(4) != 0 };
-        settings = Quota(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 61), settings);
-        settings = Tenants(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 62), settings);
-        settings = Leases(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 4), settings);
-        return SlowApplies(new ChanceSource(new KeyedChance(seed), ChanceStream.Settings, 63), settings);
+        settings = Quota(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 61), settings);
+        settings = Tenants(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 62), settings);
+        settings = Leases(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 4), settings);
+        return SlowApplies(new RandomSequence(new KeyedRandom(seed), RandomStreamId.Settings, 63), settings);
     }
 
     /// <summary>
     /// Adds apply stalls to some runs with leases. Skips runs with little memory, where a stall would fill the backlog
     /// and delay expiries beyond what L1 allows.
     /// </summary>
-    private static SimSettings SlowApplies(ChanceSource chance, SimSettings settings) =>
-        settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || chance.Below(2) == 0
+    private static SimSettings SlowApplies(RandomSequence rng, SimSettings settings) =>
+        settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || rng.Below(2) == 0
         || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax
             ? settings
             : settings with { Faults = [.. settings.Faults, new(FaultKind.SlowApply, 6, 4_000_000)] };
 
-    private static SimSettings Placement(ChanceSource chance, SimSettings settings) =>
-        chance.Below(4) != 0 || settings.IsBeyondTolerance ? settings : settings with
+    private static SimSettings Placement(RandomSequence rng, SimSettings settings) =>
+        rng.Below(4) != 0 || settings.IsBeyondTolerance ? settings : settings with
         {
-            LeaderPriorities = chance.Below(3) == 0
+            LeaderPriorities = rng.Below(3) == 0
                 ? 0
-                : Enumerable.Range(0, 9).Aggregate(0, (digits, _) => (10 * digits) + chance.Pick([0, 1, 1, 2, 3])),
-            SlowMember = chance.Below(settings.Voters + 1),
-            SlowPart = chance.Below(3),
+                : Enumerable.Range(0, 9).Aggregate(0, (digits, _) => (10 * digits) + rng.Pick([0, 1, 1, 2, 3])),
+            SlowMember = rng.Below(settings.Voters + 1),
+            SlowPart = rng.Below(3),
         };
 
     /// <summary>
     /// Gives some runs a storage quota that history, or even live data, soon fills. Skips runs with old builds.
     /// </summary>
-    private static SimSettings Quota(ChanceSource chance, SimSettings settings) =>
-        chance.Below(5) != 0 || settings.IsBeyondTolerance || settings.NewBuilds != SimSettings.PlacesMax
+    private static SimSettings Quota(RandomSequence rng, SimSettings settings) =>
+        rng.Below(5) != 0 || settings.IsBeyondTolerance || settings.NewBuilds != SimSettings.NodeSlotsMax
             ? settings
-            : settings with { QuotaBytes = chance.Pick([1_500, 2_500, 6_000, 20_000]) };
+            : settings with { QuotaBytes = rng.Pick([1_500, 2_500, 6_000, 20_000]) };
 
     /// <summary>
     /// Enables quota changes in half of the runs with authentication, and in an eighth of the others.
     /// </summary>
-    private static SimSettings Tenants(ChanceSource chance, SimSettings settings) =>
-        chance.Below(settings.AuthChangesPerMinute > 0 ? 2 : 8) != 0 || settings.IsBeyondTolerance
+    private static SimSettings Tenants(RandomSequence rng, SimSettings settings) =>
+        rng.Below(settings.AuthChangesPerMinute > 0 ? 2 : 8) != 0 || settings.IsBeyondTolerance
             ? settings
-            : settings with { QuotaChangesPerMinute = chance.Pick([20, 60, 300]) };
+            : settings with { QuotaChangesPerMinute = rng.Pick([20, 60, 300]) };
 
-    private static SimSettings Auth(ChanceSource chance, SimSettings settings) =>
-        chance.Below(6) != 0 || settings.IsBeyondTolerance
+    private static SimSettings Auth(RandomSequence rng, SimSettings settings) =>
+        rng.Below(6) != 0 || settings.IsBeyondTolerance
             ? settings
-            : settings with { AuthChangesPerMinute = chance.Pick([120, 600]) };
+            : settings with { AuthChangesPerMinute = rng.Pick([120, 600]) };
 
     /// <summary>A third of the runs mix builds; the others use the latest throughout.</summary>
-    private static SimSettings Upgrades(ChanceSource chance, SimSettings settings, bool isCalm) =>
-        chance.Below(3) != 0 || isCalm || settings.IsBeyondTolerance
-            ? settings with { NewBuilds = SimSettings.PlacesMax }
+    private static SimSettings Upgrades(RandomSequence rng, SimSettings settings, bool isCalm) =>
+        rng.Below(3) != 0 || isCalm || settings.IsBeyondTolerance
+            ? settings with { NewBuilds = SimSettings.NodeSlotsMax }
             : settings with
             {
-                NewBuilds = chance.Pick([0, 0, settings.Voters - 1, settings.Voters]),
+                NewBuilds = rng.Pick([0, 0, settings.Voters - 1, settings.Voters]),
                 Faults =
                 [
                     .. settings.Faults,
-                    new(FaultKind.UpgradeNode, chance.Pick([20, 60]), 200_000),
-                    new(FaultKind.RollBackNode, chance.Pick([2, 10]), 200_000),
-                    new(FaultKind.FinalizeUpgrade, chance.Pick([2, 30, 30]), 200_000),
+                    new(FaultKind.UpgradeNode, rng.Pick([20, 60]), 200_000),
+                    new(FaultKind.RollBackNode, rng.Pick([2, 10]), 200_000),
+                    new(FaultKind.FinalizeUpgrade, rng.Pick([2, 30, 30]), 200_000),
                 ],
             };
 
-    private static SimSettings Leases(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
+    private static SimSettings Leases(RandomSequence rng, SimSettings settings) => settings.IsBeyondTolerance
         ? settings
         : settings with
         {
-            LeasesPerMinute = chance.Pick([0, 0, 0, 15, 60]),
-            CompactionsPerMinute = chance.Pick([0, 0, 0, 10, 60]),
-            LeaseCheckpoint = chance.Pick([300_000_000L, 500_000, 2_000_000]),
-            Faults = settings.Faults.Count > 0 && chance.Below(8) == 0
+            LeasesPerMinute = rng.Pick([0, 0, 0, 15, 60]),
+            CompactionsPerMinute = rng.Pick([0, 0, 0, 10, 60]),
+            LeaseCheckpoint = rng.Pick([300_000_000L, 500_000, 2_000_000]),
+            Faults = settings.Faults.Count > 0 && rng.Below(8) == 0
                 ? [.. settings.Faults, new(FaultKind.Starve, 4, 4_000_000)]
                 : settings.Faults,
-            TtlWritesPerMinute = settings.NewBuilds == SimSettings.PlacesMax ? chance.Pick([0, 60]) : 0,
+            TtlWritesPerMinute = settings.NewBuilds == SimSettings.NodeSlotsMax ? rng.Pick([0, 60]) : 0,
         };
 
     /// <summary>
     /// Gives some runs so little memory that most of the log is only on disk. Skips runs with slow links or disks,
     /// where the resulting small windows could not sustain the load.
     /// </summary>
-    private static SimSettings Memory(ChanceSource chance, SimSettings settings) =>
-        chance.Below(4) != 0 || settings.DelayMean > 2_000 || settings.SyncMean > 3_000 ? settings : settings with
+    private static SimSettings Memory(RandomSequence rng, SimSettings settings) =>
+        rng.Below(4) != 0 || settings.DelayMean > 2_000 || settings.SyncMean > 3_000 ? settings : settings with
         {
-            MemoryBytesMax = chance.Pick([256L * 1024, 1024 * 1024]),
-            ValueBytes = chance.Pick([0, 1_500]),
+            MemoryBytesMax = rng.Pick([256L * 1024, 1024 * 1024]),
+            ValueBytes = rng.Pick([0, 1_500]),
             ApplyDelayMean = Math.Min(20_000, settings.ApplyDelayMean),
             SnapshotChunkBytesMax = Math.Max(16 * 1024, settings.SnapshotChunkBytesMax),
             SnapshotLogBytes = Math.Max(32 * 1024, settings.SnapshotLogBytes),
@@ -174,11 +174,11 @@ internal static class SwarmSettings
     /// Gives some runs round trips of up to 300 ms between sites. Kvorum supports these with the default timeouts and
     /// windows, so short timeouts and tiny windows are raised.
     /// </summary>
-    private static SimSettings Distance(ChanceSource chance, SimSettings settings) =>
-        chance.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
+    private static SimSettings Distance(RandomSequence rng, SimSettings settings) =>
+        rng.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
         {
-            SiteDelay = chance.Pick([20_000, 55_000, 75_000, 110_000, 150_000, 150_000]),
-            Sites = chance.Pick([2, 3, SimSettings.PlacesMax]),
+            SiteDelay = rng.Pick([20_000, 55_000, 75_000, 110_000, 150_000, 150_000]),
+            Sites = rng.Pick([2, 3, SimSettings.NodeSlotsMax]),
             ElectionTicks = Math.Max(settings.ElectionTicks, 1_000_000 / settings.TickMicroseconds),
             RequestTimeout = 5_000_000,
             AppendEntriesMax = Math.Max(64, settings.AppendEntriesMax),
@@ -190,11 +190,11 @@ internal static class SwarmSettings
     /// <summary>
     /// Adds disk faults. Half of the runs with kills roll and truncate the log often, so that kills hit those steps.
     /// </summary>
-    private static SimSettings Disks(ChanceSource chance, SimSettings settings)
+    private static SimSettings Disks(RandomSequence rng, SimSettings settings)
     {
-        var rates = Faults(chance, DiskKinds);
+        var rates = Faults(rng, DiskKinds);
         settings = settings with { Faults = [.. settings.Faults, .. rates] };
-        return rates.Exists(rate => rate.Kind is FaultKind.KillThenPowerLoss) && chance.Below(2) == 0
+        return rates.Exists(rate => rate.Kind is FaultKind.KillThenPowerLoss) && rng.Below(2) == 0
             ? settings with { WalSegmentBytes = 4 * 1024, SnapshotLogBytes = 1024, TrailingEntries = 0 }
             : settings;
     }
@@ -202,8 +202,8 @@ internal static class SwarmSettings
     /// <summary>
     /// Makes some high-latency runs add members under constant load. Other faults are off, as they would pause writes.
     /// </summary>
-    private static SimSettings BusyJoin(ChanceSource chance, SimSettings settings) =>
-        chance.Below(5) != 0 || settings.SiteDelay == 0 || settings.IsBeyondTolerance ? settings : settings with
+    private static SimSettings BusyJoin(RandomSequence rng, SimSettings settings) =>
+        rng.Below(5) != 0 || settings.SiteDelay == 0 || settings.IsBeyondTolerance ? settings : settings with
         {
             Faults = [new FaultRate(FaultKind.AddMember, 12, 0)],
             SafetyPhase = 10_000_000,
@@ -214,59 +214,59 @@ internal static class SwarmSettings
             HeavyTailPerMillion = 0,
         };
 
-    private static SimSettings Watchers(ChanceSource chance, SimSettings settings) => settings.IsBeyondTolerance
+    private static SimSettings Watchers(RandomSequence rng, SimSettings settings) => settings.IsBeyondTolerance
         ? settings
-        : settings with { Watchers = chance.Pick([0, 0, 0, 1, 4]) };
+        : settings with { Watchers = rng.Pick([0, 0, 0, 1, 4]) };
 
     /// <summary>
     /// Lets sessions expire in some runs. If a duplicate of a session's first command arrived after the expiry, it
     /// could legitimately take effect again. Runs with late duplicates or pauses are therefore skipped, and the idle
     /// limit exceeds all delays and timeouts combined.
     /// </summary>
-    private static SimSettings Sessions(ChanceSource chance, SimSettings settings)
+    private static SimSettings Sessions(RandomSequence rng, SimSettings settings)
     {
-        var mayExpire = chance.Below(3) != 0 && settings.LateDuplicatePerMillion == 0
+        var mayExpire = rng.Below(3) != 0 && settings.LateDuplicatePerMillion == 0
             && settings.Faults.All(rate => rate.Kind is not FaultKind.Pause);
-        return mayExpire ? settings with { SessionIdle = chance.Pick([20_000_000L, 30_000_000]) } : settings;
+        return mayExpire ? settings with { SessionIdle = rng.Pick([20_000_000L, 30_000_000]) } : settings;
     }
 
-    private static SimSettings Cluster(ChanceSource chance)
+    private static SimSettings Cluster(RandomSequence rng)
     {
         // Use the default heartbeat interval and election timeout (100 ms and 1 s), or very different ones. Most ticks
         // are longer than the default, because more ticks only slow the simulation down.
-        var (tick, heartbeat, election) = chance.Pick<(int Tick, int Heartbeat, int Election)>(
+        var (tick, heartbeat, election) = rng.Pick<(int Tick, int Heartbeat, int Election)>(
         [
             (10_000, 10, 100), (20_000, 5, 50), (10_000, 3, 27), (25_000, 4, 21), (50_000, 2, 20), (50_000, 2, 40),
         ]);
         return new SimSettings
         {
-            Voters = chance.Pick([3, 3, 3, 3, 6, 5, 5, 1, 2, 4, 7]),
+            Voters = rng.Pick([3, 3, 3, 3, 6, 5, 5, 1, 2, 4, 7]),
             TickMicroseconds = tick,
             HeartbeatTicks = heartbeat,
             ElectionTicks = election,
-            AppendEntriesMax = chance.Pick([1024, 1024, 64, 8, 2, 1]),
-            InflightMessagesMax = chance.Pick([256, 256, 64, 8, 1]),
-            WalSegmentBytes = chance.Pick([64L * 1024, 64 * 1024, 4 * 1024, 1024 * 1024]),
-            SnapshotLogBytes = chance.Pick([32L * 1024, 4 * 1024, 1024, 256 * 1024, 16L * 1024 * 1024]),
-            SnapshotChunkBytesMax = chance.Pick([4 * 1024, 100, 1024, 256 * 1024]),
-            TrailingEntries = chance.Pick([20, 0, 0, 3, 200, 10_000]),
-            Clients = 1 + chance.Below(8),
-            Keys = chance.Pick([2, 4, 8, 8, 32]),
-            OperationsPerSecond = chance.Pick([5, 20, 20, 20, 60]),
-            RequestTimeout = chance.Pick([2_000_000L, 2_000_000, 500_000, 5_000_000]),
-            SafetyPhase = chance.Pick([10_000_000L, 20_000_000, 30_000_000, 30_000_000, 60_000_000]),
-            SyncMean = chance.Pick([300, 300, 50, 3_000, 12_000]),
-            SlowSyncPerMillion = chance.Pick([0, 1_000, 20_000]),
-            CrashKeeps = chance.Pick([0, 1, 2, 3, 3, 3]),
-            ClockDriftPerMillion = chance.Pick([0, 0, 100, 50_000, 300_000]),
-            SnapshotChunksInflightMax = chance.Pick([8, 8, 1, 2, 64]),
+            AppendEntriesMax = rng.Pick([1024, 1024, 64, 8, 2, 1]),
+            InflightMessagesMax = rng.Pick([256, 256, 64, 8, 1]),
+            WalSegmentBytes = rng.Pick([64L * 1024, 64 * 1024, 4 * 1024, 1024 * 1024]),
+            SnapshotLogBytes = rng.Pick([32L * 1024, 4 * 1024, 1024, 256 * 1024, 16L * 1024 * 1024]),
+            SnapshotChunkBytesMax = rng.Pick([4 * 1024, 100, 1024, 256 * 1024]),
+            TrailingEntries = rng.Pick([20, 0, 0, 3, 200, 10_000]),
+            Clients = 1 + rng.Below(8),
+            Keys = rng.Pick([2, 4, 8, 8, 32]),
+            OperationsPerSecond = rng.Pick([5, 20, 20, 20, 60]),
+            RequestTimeout = rng.Pick([2_000_000L, 2_000_000, 500_000, 5_000_000]),
+            SafetyPhase = rng.Pick([10_000_000L, 20_000_000, 30_000_000, 30_000_000, 60_000_000]),
+            SyncMean = rng.Pick([300, 300, 50, 3_000, 12_000]),
+            SlowSyncPerMillion = rng.Pick([0, 1_000, 20_000]),
+            CrashKeeps = rng.Pick([0, 1, 2, 3, 3, 3]),
+            ClockDriftPerMillion = rng.Pick([0, 0, 100, 50_000, 300_000]),
+            SnapshotChunksInflightMax = rng.Pick([8, 8, 1, 2, 64]),
         };
     }
 
     /// <summary>
     /// Raises the client timeout when small replication windows meet slow links or disks, where long waits are no bug.
     /// </summary>
-    private static SimSettings WithPatience(SimSettings settings)
+    private static SimSettings WithLongerTimeout(SimSettings settings)
     {
         var isNarrow = settings.AppendEntriesMax * settings.InflightMessagesMax < 64;
         var trip = (2 * settings.DelayMean) + settings.SyncMean;
@@ -275,12 +275,12 @@ internal static class SwarmSettings
             : settings;
     }
 
-    private static SimSettings Network(ChanceSource chance, SimSettings settings, bool isCalm)
+    private static SimSettings Network(RandomSequence rng, SimSettings settings, bool isCalm)
     {
         settings = settings with
         {
-            DelayMin = chance.Pick([20, 100, 100, 1_000]),
-            DelayMean = chance.Pick([100, 500, 500, 2_000, 10_000]),
+            DelayMin = rng.Pick([20, 100, 100, 1_000]),
+            DelayMean = rng.Pick([100, 500, 500, 2_000, 10_000]),
         };
         if (settings.DelayMean >= 2_000)
         {
@@ -291,29 +291,29 @@ internal static class SwarmSettings
 
         return isCalm ? settings : settings with
         {
-            DropPerMillion = chance.Pick([0, 0, 1_000, 20_000, 100_000]),
-            DuplicatePerMillion = chance.Pick([0, 1_000, 50_000]),
-            LateDuplicatePerMillion = chance.Pick([0, 1_000, 10_000]),
-            ReorderPerMillion = chance.Pick([0, 1_000, 100_000]),
-            HeavyTailPerMillion = chance.Pick([0, 1_000, 20_000]),
+            DropPerMillion = rng.Pick([0, 0, 1_000, 20_000, 100_000]),
+            DuplicatePerMillion = rng.Pick([0, 1_000, 50_000]),
+            LateDuplicatePerMillion = rng.Pick([0, 1_000, 10_000]),
+            ReorderPerMillion = rng.Pick([0, 1_000, 100_000]),
+            HeavyTailPerMillion = rng.Pick([0, 1_000, 20_000]),
         };
     }
 
     /// <summary>Adds initial learners, membership changes and leadership transfers.</summary>
-    private static SimSettings Members(ChanceSource chance, SimSettings settings, bool isCalm)
+    private static SimSettings Members(RandomSequence rng, SimSettings settings, bool isCalm)
     {
         if (settings.IsBeyondTolerance)
         {
             return settings; // Such a run tests only the planned data loss.
         }
 
-        settings = settings with { Learners = chance.Pick([0, 0, 0, 1, 2, 3]) };
-        var changesMembers = chance.Below(3) == 0;
+        settings = settings with { Learners = rng.Pick([0, 0, 0, 1, 2, 3]) };
+        var changesMembers = rng.Below(3) == 0;
         var rates = new List<FaultRate>(settings.Faults);
         foreach (var (kind, onPercent, perMinuteMax, isChange) in MemberKinds)
         {
-            var isOn = chance.Below(100) < onPercent && (changesMembers || !isChange);
-            var perMinute = Math.Max(1, perMinuteMax / chance.Pick([1, 3]));
+            var isOn = rng.Below(100) < onPercent && (changesMembers || !isChange);
+            var perMinute = Math.Max(1, perMinuteMax / rng.Pick([1, 3]));
             if (isOn && !isCalm)
             {
                 rates.Add(new FaultRate(kind, perMinute, 0));
@@ -323,14 +323,14 @@ internal static class SwarmSettings
         return settings with { Faults = rates };
     }
 
-    private static List<FaultRate> Faults(ChanceSource chance, (FaultKind, int, int, long)[] kinds)
+    private static List<FaultRate> Faults(RandomSequence rng, (FaultKind, int, int, long)[] kinds)
     {
         var rates = new List<FaultRate>();
         foreach (var (kind, onPercent, perMinuteMax, durationMax) in kinds)
         {
-            var isOn = chance.Below(100) < onPercent;
-            var perMinute = Math.Max(1, perMinuteMax / chance.Pick([1, 3, 10]));
-            var duration = durationMax / chance.Pick([1, 4, 20]);
+            var isOn = rng.Below(100) < onPercent;
+            var perMinute = Math.Max(1, perMinuteMax / rng.Pick([1, 3, 10]));
+            var duration = durationMax / rng.Pick([1, 4, 20]);
             if (isOn)
             {
                 rates.Add(new FaultRate(kind, perMinute, duration));

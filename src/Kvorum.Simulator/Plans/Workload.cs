@@ -18,14 +18,14 @@ internal static class Workload
     public static IReadOnlyList<PlannedOperation> Draw(ulong seed, SimSettings settings)
     {
         var operations = new List<PlannedOperation>();
-        var random = new KeyedChance(seed);
+        var random = new KeyedRandom(seed);
         var gap = Gap(settings);
         for (var at = Begins; at < End(settings); at += gap)
         {
             var number = operations.Count;
-            var chance = new ChanceSource(random, ChanceStream.Workload, 0x1000000UL + (ulong)number);
-            var client = Client(settings, chance, at);
-            operations.Add(Draw(number, client, at + chance.Below(gap), settings, chance));
+            var rng = new RandomSequence(random, RandomStreamId.Workload, 0x1000000UL + (ulong)number);
+            var client = Client(settings, rng, at);
+            operations.Add(Draw(number, client, at + rng.Below(gap), settings, rng));
         }
 
         LeaseWorkload.Draw(random, settings, operations);
@@ -37,15 +37,15 @@ internal static class Workload
     public static long End(SimSettings settings) => settings.SafetyPhase + settings.LivenessPhase / 2;
 
     /// <summary>Picks a random client, avoiding client 1 while it idles to let its session expire.</summary>
-    public static int Client(SimSettings settings, ChanceSource chance, long at)
+    public static int Client(SimSettings settings, RandomSequence rng, long at)
     {
-        var client = 1 + chance.Below(settings.Clients);
+        var client = 1 + rng.Below(settings.Clients);
         return client == 1 && Rests(settings, at) ? 2 : client;
     }
 
     /// <summary>Picks one of the register keys that are in use at the given time.</summary>
-    public static string Register(SimSettings settings, ChanceSource chance, long at) =>
-        Register(settings, chance, Turn(settings, (int)((at - Begins) / Gap(settings))));
+    public static string Register(SimSettings settings, RandomSequence rng, long at) =>
+        Register(settings, rng, Turn(settings, (int)((at - Begins) / Gap(settings))));
 
     private static int Gap(SimSettings settings) => 1_000_000 / Math.Max(1, settings.OperationsPerSecond);
 
@@ -61,35 +61,35 @@ internal static class Workload
         return settings.Clients > 1 && restEnds < End(settings) && at >= RestBegins && at < restEnds;
     }
 
-    private static PlannedOperation Draw(int number, int client, long at, SimSettings settings, ChanceSource chance)
+    private static PlannedOperation Draw(int number, int client, long at, SimSettings settings, RandomSequence rng)
     {
-        var hasSession = chance.Below(5) != 0;
+        var hasSession = rng.Below(5) != 0;
         var turn = Turn(settings, number);
-        var kind = chance.Below(100);
+        var kind = rng.Below(100);
         if (kind < 35)
         {
-            var isLocal = chance.Below(10) == 0;
-            var read = new Step(StepKind.Read, AnyKey(settings, chance, turn), null, null);
+            var isLocal = rng.Below(10) == 0;
+            var read = new Step(StepKind.Read, AnyKey(settings, rng, turn), null, null);
             return new PlannedOperation(number, client, at, [read], isLocal, false);
         }
 
         IReadOnlyList<Step> steps = kind switch
         {
-            < 50 => [new Step(StepKind.Write, Register(settings, chance, turn), Value(number, settings), null)],
-            < 70 => [new Step(StepKind.Append, List(settings, chance, turn), $"a{number}", null)],
-            < 75 => [new Step(StepKind.Delete, Register(settings, chance, turn), null, null)],
-            < 85 => CompareAndSwap(number, settings, chance, turn),
-            _ => Several(number, settings, chance, turn),
+            < 50 => [new Step(StepKind.Write, Register(settings, rng, turn), Value(number, settings), null)],
+            < 70 => [new Step(StepKind.Append, List(settings, rng, turn), $"a{number}", null)],
+            < 75 => [new Step(StepKind.Delete, Register(settings, rng, turn), null, null)],
+            < 85 => CompareAndSwap(number, settings, rng, turn),
+            _ => Several(number, settings, rng, turn),
         };
 
         // A delete has no unique value, so it needs a session stamp to be identified in the log.
         return new PlannedOperation(number, client, at, steps, false, hasSession || steps[0].Kind is StepKind.Delete);
     }
 
-    private static IReadOnlyList<Step> CompareAndSwap(int number, SimSettings settings, ChanceSource chance, int turn)
+    private static IReadOnlyList<Step> CompareAndSwap(int number, SimSettings settings, RandomSequence rng, int turn)
     {
-        var key = Register(settings, chance, turn);
-        var expected = chance.Below(3) == 0 ? null : Value(Math.Max(0, number - 1 - chance.Below(10)), settings);
+        var key = Register(settings, rng, turn);
+        var expected = rng.Below(3) == 0 ? null : Value(Math.Max(0, number - 1 - rng.Below(10)), settings);
         return
         [
             new Step(StepKind.CompareValue, key, expected, null),
@@ -98,15 +98,15 @@ internal static class Workload
     }
 
     /// <summary>Generates a transaction that reads and appends to several lists, writing each at most once.</summary>
-    private static List<Step> Several(int number, SimSettings settings, ChanceSource chance, int turn)
+    private static List<Step> Several(int number, SimSettings settings, RandomSequence rng, int turn)
     {
         var steps = new List<Step>();
-        var count = 2 + chance.Below(3);
+        var count = 2 + rng.Below(3);
         var lists = Math.Max(1, settings.Keys / 2);
         for (var i = 0; i < count; i++)
         {
-            var key = $"k{2 * chance.Below(lists) + 1}.{turn}";
-            var isAppend = chance.Below(2) == 0 && !steps.Any(step => step.Kind is StepKind.Append && step.Key == key);
+            var key = $"k{2 * rng.Below(lists) + 1}.{turn}";
+            var isAppend = rng.Below(2) == 0 && !steps.Any(step => step.Kind is StepKind.Append && step.Key == key);
             steps.Add(isAppend
                 ? new Step(StepKind.Append, key, $"a{number}.{i}", null)
                 : new Step(StepKind.Read, key, null, null));
@@ -118,12 +118,12 @@ internal static class Workload
     private static string Value(int number, SimSettings settings) =>
         $"v{number}".PadRight(number % 2 == 0 ? settings.ValueBytes : 0, 'x');
 
-    private static string AnyKey(SimSettings settings, ChanceSource chance, int turn) =>
-        $"k{chance.Below(Math.Max(2, settings.Keys))}.{turn}";
+    private static string AnyKey(SimSettings settings, RandomSequence rng, int turn) =>
+        $"k{rng.Below(Math.Max(2, settings.Keys))}.{turn}";
 
-    private static string Register(SimSettings settings, ChanceSource chance, int turn) =>
-        $"k{2 * chance.Below(Math.Max(1, settings.Keys / 2))}.{turn}";
+    private static string Register(SimSettings settings, RandomSequence rng, int turn) =>
+        $"k{2 * rng.Below(Math.Max(1, settings.Keys / 2))}.{turn}";
 
-    private static string List(SimSettings settings, ChanceSource chance, int turn) =>
-        $"k{2 * chance.Below(Math.Max(1, settings.Keys / 2)) + 1}.{turn}";
+    private static string List(SimSettings settings, RandomSequence rng, int turn) =>
+        $"k{2 * rng.Below(Math.Max(1, settings.Keys / 2)) + 1}.{turn}";
 }

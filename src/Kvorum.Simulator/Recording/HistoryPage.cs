@@ -17,7 +17,8 @@ public static class HistoryPage
         var end = EndOf(history, faults);
         var page = new StringBuilder(HistoryPageParts.Head);
         page.Append("<h1><span class=\"anomaly\">").Append(Text(verdict.Anomaly.Length > 0 ? verdict.Anomaly : "valid"))
-            .Append("</span> <small>reported by the checker for ").Append(Text(verdict.Judge)).Append("</small></h1>\n")
+            .Append("</span> <small>reported by the checker for ").Append(Text(verdict.Checker))
+            .Append("</small></h1>\n")
             .Append("<p class=\"explanation\">").Append(Text(verdict.Explanation)).Append("</p>\n")
             .Append("<p class=\"replay\">Replay: <code tabindex=\"0\">").Append(Text(replayCommand))
             .Append("</code></p>\n").Append(HistoryPageParts.Legend);

@@ -28,7 +28,7 @@ internal sealed class RunRecorder : WorldObserver
     private readonly SortedList<(long Until, int Number), string> _active = [];
     private readonly SortedList<(int From, int To), int> _lost = [];
     private int _inUse;
-    private int _told;
+    private int _faultCount;
     private long _lostAt;
 
     public RunRecorder(SimSettings settings, Stream file, string title)
@@ -39,12 +39,13 @@ internal sealed class RunRecorder : WorldObserver
         _run = new Source(Make("simulator"));
         _nodes =
         [
-            .. Enumerable.Range(1, SimSettings.PlacesMax).Select(place => new Source(Make(FaultWords.Name(place)))),
+            .. Enumerable.Range(1, SimSettings.NodeSlotsMax)
+                .Select(slot => new Source(Make(FaultDescriptions.Name(slot)))),
         ];
         _names =
         [
-            .. Enumerable.Range(1, SimSettings.PlacesMax)
-                .Select(place => new MemberAddress((ulong)place, FaultWords.Name(place), "", [])),
+            .. Enumerable.Range(1, SimSettings.NodeSlotsMax)
+                .Select(slot => new MemberAddress((ulong)slot, FaultDescriptions.Name(slot), "", [])),
         ];
         using (var json = new Utf8JsonWriter(_lines))
         {
@@ -65,38 +66,38 @@ internal sealed class RunRecorder : WorldObserver
 
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
-        Pass();
+        AdvanceTime();
         _inUse = Math.Max(_inUse, node);
         var source = _nodes[node - 1];
         source.Recording.Add("reach", static json => json.WriteBoolean("up"u8, true));
         var options = new NodeOptions
         {
-            Name = FaultWords.Name(node),
+            Name = FaultDescriptions.Name(node),
             Node = (ulong)node,
             ClusterId = 1,
             InitialMembers = _names,
             DataPath = "",
             TickInterval = _tick,
         };
-        source.Replica = new ReplicaRecorder(options, source.Recording, tellsAllMessages: true);
+        source.Replica = new ReplicaRecorder(options, source.Recording, recordsAllMessages: true);
         source.Replica.Started(raft);
         source.Raft = raft;
         Drain(source);
     }
 
-    public override void Mended(int node, bool mayVote) => Say(
+    public override void Mended(int node, bool mayVote) => RecordMessage(
         node, "mending", mayVote
             ? "repaired a corrupt log range from its peers"
             : "has a corrupt log range that no peer can repair: it stops voting and fetches the log again");
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
     {
-        Pass();
+        AdvanceTime();
         var source = _nodes[node - 1];
         source.Replica?.Stepped(raft, input, effects);
         if (IsExact && input is not Tick)
         {
-            source.Replica?.TellState(raft);
+            source.Replica?.RecordState(raft);
         }
 
         Drain(source);
@@ -104,7 +105,7 @@ internal sealed class RunRecorder : WorldObserver
 
     public override void Stopped(int node, bool losesPower)
     {
-        Pass();
+        AdvanceTime();
         var source = _nodes[node - 1];
         source.Replica = null;
         source.Raft = null;
@@ -117,32 +118,33 @@ internal sealed class RunRecorder : WorldObserver
         Drain(source);
     }
 
-    public override void Struck(Fault fault)
+    public override void FaultInjected(Fault fault)
     {
-        Pass();
-        if (FaultWords.Request(fault) is { } request)
+        AdvanceTime();
+        if (FaultDescriptions.Request(fault) is { } request)
         {
-            Say(fault.Nodes[0], "operator", request);
+            RecordMessage(fault.Nodes[0], "operator", request);
             return;
         }
 
         var hit = fault.Kind is FaultKind.OldLeaderReturns ? fault with { Nodes = Leader() } : fault;
-        foreach (var told in FaultWords.Of(hit, _inUse))
+        foreach (var recorded in FaultDescriptions.Of(hit, _inUse))
         {
-            Begin(told, FaultWords.Lasts(fault) ? Now + fault.Duration : Now);
+            Begin(recorded, FaultDescriptions.Lasts(fault) ? Now + fault.Duration : Now);
         }
     }
 
     public override void LeftBroken(int node, IReadOnlyList<int> majority, bool isMute, bool isDeaf)
     {
-        Pass();
-        foreach (var told in FaultWords.OfLeftBroken(node, majority, isMute, isDeaf))
+        AdvanceTime();
+        foreach (var recorded in FaultDescriptions.OfLeftBroken(node, majority, isMute, isDeaf))
         {
-            Begin(told, long.MaxValue);
+            Begin(recorded, long.MaxValue);
         }
     }
 
-    public override void Lost(int node, Fault fault) => Say(node, "disk", "loses its disk contents", isWarning: true);
+    public override void Lost(int node, Fault fault) =>
+        RecordMessage(node, "disk", "loses its disk contents", isWarning: true);
 
     public override void Blocked(int from, int to)
     {
@@ -152,7 +154,7 @@ internal sealed class RunRecorder : WorldObserver
 
     public override void PhaseBegan(SimPhase phase)
     {
-        Pass();
+        AdvanceTime();
         if (phase is not SimPhase.Safety)
         {
             Heal(long.MaxValue); // Each later phase starts by healing faults.
@@ -166,20 +168,20 @@ internal sealed class RunRecorder : WorldObserver
             SimPhase.Restart => "All nodes lost power: acknowledged writes must survive",
             _ => "End of the run: the client history is checked",
         };
-        Tell(_run, "phase", json => json.WriteString("text"u8, text));
+        RecordEvent(_run, "phase", json => json.WriteString("text"u8, text));
     }
 
-    public override void Answered(Operation operation)
+    public override void OperationEnded(Operation operation)
     {
-        Pass();
-        Tell(_run, "operation", json =>
+        AdvanceTime();
+        RecordEvent(_run, "operation", json =>
         {
             json.WriteString("client"u8, $"client {operation.Client}");
             json.WriteString("text"u8, OperationText.ShowSteps(operation with
             {
                 Steps = [.. operation.Steps.Select(static step => step with { Seen = null })],
             }));
-            json.WriteString("answer"u8, OperationText.ShowAnswer(operation));
+            json.WriteString("answer"u8, OperationText.ShowResponse(operation));
             json.WriteNumber("from"u8, Milliseconds(operation.Invoked));
             json.WriteNumber("to"u8, Milliseconds(Now));
         });
@@ -193,14 +195,14 @@ internal sealed class RunRecorder : WorldObserver
         {
             if (source is { Replica: { } replica, Raft: { } raft })
             {
-                replica.TellState(raft);
+                replica.RecordState(raft);
                 Drain(source);
             }
         }
 
         if (result.Violation is { } violation)
         {
-            Tell(_run, "violation", json =>
+            RecordEvent(_run, "violation", json =>
             {
                 json.WriteString("invariant"u8, violation.Rule);
                 json.WriteString("text"u8, violation.Explanation);
@@ -232,7 +234,7 @@ internal sealed class RunRecorder : WorldObserver
     private Recording Make(string name) => new(name, _clock, DateTimeOffset.UnixEpoch, RecordingBytes);
 
     /// <summary>Advances the recording to the current time, and records expired faults and lost messages.</summary>
-    private void Pass()
+    private void AdvanceTime()
     {
         Heal(Now);
         _clock.Micros = Now;
@@ -244,10 +246,10 @@ internal sealed class RunRecorder : WorldObserver
         _lostAt = Now;
         foreach (var ((from, to), count) in _lost)
         {
-            Tell(_nodes[from - 1], "lost", json =>
+            RecordEvent(_nodes[from - 1], "lost", json =>
             {
-                json.WriteString("from"u8, FaultWords.Name(from));
-                json.WriteString("to"u8, FaultWords.Name(to));
+                json.WriteString("from"u8, FaultDescriptions.Name(from));
+                json.WriteString("to"u8, FaultDescriptions.Name(to));
                 json.WriteNumber("count"u8, count);
             });
         }
@@ -255,12 +257,12 @@ internal sealed class RunRecorder : WorldObserver
         _lost.Clear();
     }
 
-    private void Begin(in ToldFault fault, long until)
+    private void Begin(in RecordedFault fault, long until)
     {
-        var told = fault;
-        Tell(_run, "fault", json =>
+        var recorded = fault;
+        RecordEvent(_run, "fault", json =>
         {
-            told.Write(json);
+            recorded.Write(json);
             if (until < long.MaxValue)
             {
                 json.WriteNumber("until"u8, Milliseconds(until));
@@ -270,7 +272,7 @@ internal sealed class RunRecorder : WorldObserver
                 json.WriteNull("until"u8);
             }
         });
-        _active.Add((until, ++_told), fault.Id);
+        _active.Add((until, ++_faultCount), fault.Id);
     }
 
     /// <summary>Records the end of every fault that expires by the given time.</summary>
@@ -282,14 +284,14 @@ internal sealed class RunRecorder : WorldObserver
             var id = _active.Values[0];
             _active.RemoveAt(0);
             _clock.Micros = Math.Min(end, Now);
-            Tell(_run, "healed", json => json.WriteString("id"u8, id));
+            RecordEvent(_run, "healed", json => json.WriteString("id"u8, id));
         }
     }
 
-    private void Say(int node, string happened, string text, bool isWarning = false)
+    private void RecordMessage(int node, string happened, string text, bool isWarning = false)
     {
-        Pass();
-        Tell(_nodes[node - 1], "note", json =>
+        AdvanceTime();
+        RecordEvent(_nodes[node - 1], "note", json =>
         {
             json.WriteString("event"u8, happened);
             json.WriteString("level"u8, isWarning ? "warning"u8 : "info"u8);
@@ -297,7 +299,7 @@ internal sealed class RunRecorder : WorldObserver
         });
     }
 
-    private void Tell(Source source, string kind, Action<Utf8JsonWriter> write)
+    private void RecordEvent(Source source, string kind, Action<Utf8JsonWriter> write)
     {
         source.Recording.Add(kind, write);
         Drain(source);

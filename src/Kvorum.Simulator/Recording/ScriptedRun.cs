@@ -25,7 +25,7 @@ public sealed class ScriptedRun
     private readonly SimNetwork _network;
     private readonly SimNode[] _nodes;
     private readonly List<WorldObserver> _observers;
-    private readonly Rules _rules;
+    private readonly InvariantChecker _rules;
     private bool _isViolated;
 
     private ScriptedRun(Stream output, MemoryStream recorded, ulong seed, int entriesPerMessage)
@@ -44,9 +44,9 @@ public sealed class ScriptedRun
         _output = output;
         _recorded = recorded;
         _world = new SimWorld(seed, trace: null);
-        _rules = new Rules(settings);
+        _rules = new InvariantChecker(settings);
         _observers = [new RunRecorder(settings, _recorded, $"seed {seed}") { IsExact = true }, _rules];
-        var around = new SimSurroundings(_world, settings, _observers, Violate, Voters + 1);
+        var around = new SimEnvironment(_world, settings, _observers, Violate, Voters + 1);
         _network = around.Network;
         _nodes = around.Nodes;
         Array.ForEach(_nodes, node => node.Start());
@@ -94,16 +94,16 @@ public sealed class ScriptedRun
                 RunToNextRecord(_world.Now + Number(span));
                 break;
             case ["block" or "open", var from, var to]:
-                _network.Block(Node(from).Place, Node(to).Place, words[0] == "block", isNoticed: false);
+                _network.Block(Node(from).NodeSlot, Node(to).NodeSlot, words[0] == "block", isNoticed: false);
                 break;
             case ["delay", var from, var to, var time]:
-                _network.SetDistance(Node(from).Place, Node(to).Place, Number(time));
+                _network.SetDistance(Node(from).NodeSlot, Node(to).NodeSlot, Number(time));
                 break;
             case ["slow-disk", var node, var time]:
                 Node(node).Speed.SyncExtra = Number(time);
                 break;
             case ["stop", var node]:
-                Node(node).StopInOrder();
+                Node(node).StopGracefully();
                 break;
             case ["kill", var node]:
                 Node(node).Crash(CrashKeeps.Nothing);
@@ -133,7 +133,7 @@ public sealed class ScriptedRun
     private void ChangeMembers(bool adds, string name, string through)
     {
         var node = Node(name);
-        var id = (ulong)node.Place;
+        var id = (ulong)node.NodeSlot;
         node.IsInUse = true;
         node.Start();
         var change = adds
@@ -142,11 +142,11 @@ public sealed class ScriptedRun
         _ = Process(through).Kvorum.ChangeMembersAsync(change, false, RequestTimeout, CancellationToken.None);
     }
 
-    private SimRequest Request(string id, string node) => new(Process(node), answer => Record("response", json =>
+    private SimRequest Request(string id, string node) => new(Process(node), response => Record("response", json =>
     {
         json.WriteString("id"u8, id);
-        json.WriteString("outcome"u8, answer.Outcome.ToString());
-        json.WriteString("value"u8, answer.Range?.Rows is [var row] ? Encoding.UTF8.GetString(row.Value) : null);
+        json.WriteString("outcome"u8, response.Outcome.ToString());
+        json.WriteString("value"u8, response.Range?.Rows is [var row] ? Encoding.UTF8.GetString(row.Value) : null);
     }));
 
     private void RunToNextRecord(long limit)

@@ -27,12 +27,12 @@ internal sealed class ChangeLedger : WorldObserver
     private readonly List<WrittenValue> _written = [];
     private readonly SortedSet<long> _compactions = [];
     private readonly LeaseLedger _leases;
-    private readonly Marks _marks;
+    private readonly CoverageCounters _coverage;
 
-    public ChangeLedger(LeaseLedger leases, Marks marks)
+    public ChangeLedger(LeaseLedger leases, CoverageCounters coverage)
     {
         _leases = leases;
-        _marks = marks;
+        _coverage = coverage;
         _machine.Written = OnWritten;
     }
 
@@ -80,25 +80,25 @@ internal sealed class ChangeLedger : WorldObserver
                 && command is not null)
             {
                 var written = CollectionsMarshal.AsSpan(_written)[first..];
-                if (_leases.Applied(command, result, written, Now) is { } wrong)
+                if (_leases.Applied(command, result, written, Now) is { } problem)
                 {
-                    Report(wrong.Rule, $"{command.Kind} at index {entry.Index}: {wrong.Text}");
+                    Report(problem.Rule, $"{command.Kind} at index {entry.Index}: {problem.Text}");
                 }
 
-                NoteCompaction(command, result);
+                RecordCompaction(command, result);
             }
         }
 
         _machine.Publish();
     }
 
-    private void NoteCompaction(Command command, in CommandResult result)
+    private void RecordCompaction(Command command, in CommandResult result)
     {
         if (command is Compact { Revision: var revision })
         {
             var isDelete = _written.Count > 0 && _written[^1].Value is null && _written[^1].Revision == revision;
-            _marks.ReachIf(result.Status is CommandStatus.Ok && isDelete, "compacted.at.delete");
-            _marks.ReachIf(result.Status is CommandStatus.Compacted, "compacted.again");
+            _coverage.ReachIf(result.Status is CommandStatus.Ok && isDelete, "compacted.at.delete");
+            _coverage.ReachIf(result.Status is CommandStatus.Compacted, "compacted.again");
             if (result.Status is CommandStatus.Ok)
             {
                 _compactions.Add(revision);

@@ -55,7 +55,7 @@ internal static class CheckerSelfTest
 
     private static string? Entries(params (int Node, ulong Chain)[] seen)
     {
-        var book = new EntryBook();
+        var book = new LogMatchingInvariant();
         return First(seen, entry => book.Add(entry.Node, new EntryId(new Term(2), new LogIndex(3)), entry.Chain));
     }
 
@@ -69,16 +69,16 @@ internal static class CheckerSelfTest
     {
         var view = new ReplicaView(
             Role.Follower, new Term(2), new LogIndex(before), EntryId.Start, new EntryId(new Term(2), new LogIndex(9)));
-        return NeverBack.Check(1, view, view with { Commit = new LogIndex(after) });
+        return MonotonicityInvariant.Check(1, view, view with { Commit = new LogIndex(after) });
     }
 
     private static string? First<T>(T[] seen, Func<T, string?> check)
     {
         foreach (var one in seen)
         {
-            if (check(one) is { } wrong)
+            if (check(one) is { } problem)
             {
-                return wrong;
+                return problem;
             }
         }
 

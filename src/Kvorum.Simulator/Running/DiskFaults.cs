@@ -3,7 +3,7 @@ namespace Kvorum.Simulator;
 /// <summary>Injects disk faults: slowness, lack of space, I/O errors, corruption and data loss.</summary>
 internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver driver)
 {
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
         var node = nodes[fault.Nodes[0] - 1];
         var disk = node.Disk;
@@ -35,11 +35,11 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
             case FaultKind.NoSpace:
                 disk.NoSpace = (
                     world.Now + fault.Duration, (int)Math.Clamp(fault.Amount, 0, 1_000_000),
-                    new ChanceSource(world.Chance, ChanceStream.Fault, (ulong)fault.Number));
+                    new RandomSequence(world.Rng, RandomStreamId.Fault, (ulong)fault.Number));
                 break;
             case FaultKind.MisdirectedWrite or FaultKind.LostWrite:
                 node.IsDamaged = true;
-                node.IsPoisoned = true;
+                node.HasLatentDamage = true;
                 node.UndetectedLoss = fault.Kind;
                 disk.NextLogWrite = fault.Kind is FaultKind.LostWrite ? WriteFate.Lost : WriteFate.Misdirected;
                 break;
@@ -62,7 +62,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
     /// </summary>
     private void Replace(SimNode node, Fault fault, Action change)
     {
-        if (!driver.MayForget(node))
+        if (!driver.MayLoseData(node))
         {
             const long TryAgain = 500_000;
             driver.After(TryAgain, () => Replace(node, fault, change));
@@ -70,7 +70,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
 
         node.IsDamaged = true;
-        node.IsPoisoned = true; // The damage may surface at any later start.
+        node.HasLatentDamage = true; // The damage may surface at any later start.
         node.UndetectedLoss ??= IsTailLostUnseen(fault.Kind) ? fault.Kind : null;
         node.Crash(CrashKeeps.Everything);
         change();
@@ -80,7 +80,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
 
     private void Destroy(SimNode node, Fault fault)
     {
-        var chance = new ChanceSource(world.Chance, ChanceStream.Fault, (ulong)fault.Number);
+        var rng = new RandomSequence(world.Rng, RandomStreamId.Fault, (ulong)fault.Number);
         switch (fault.Kind)
         {
             case FaultKind.WipedDirectory:
@@ -89,34 +89,34 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
                 node.JoinsAnew |= driver.HaveVotersChanged;
                 break;
             case FaultKind.StaleWrite:
-                RepeatWrite(node.Disk, chance);
+                RepeatWrite(node.Disk, rng);
                 break;
             case FaultKind.TornTail:
                 TearTail(node.Disk, (int)Math.Clamp(fault.Amount, 1, 4096));
                 break;
             default:
-                Rot(node.Disk, Math.Clamp(fault.Amount, 1, 16), chance);
+                FlipBits(node.Disk, Math.Clamp(fault.Amount, 1, 16), rng);
                 break;
         }
     }
 
     /// <summary>Flips random bits in random files.</summary>
-    private void Rot(SimDisk disk, long flips, ChanceSource chance)
+    private void FlipBits(SimDisk disk, long flips, RandomSequence rng)
     {
         Span<byte> one = stackalloc byte[1];
         for (var i = 0; i < flips && disk.Names.Count > 0; i++)
         {
-            var which = chance.Below(disk.Names.Count);
+            var which = rng.Below(disk.Names.Count);
             var file = disk.Names.Values[which];
             if (file.DurableLength == 0)
             {
                 continue;
             }
 
-            var offset = Place(file, chance);
+            var offset = PickOffset(file, rng);
             file.ReadDurable(one, offset);
-            one[0] ^= (byte)(1 << chance.Below(8));
-            world.Say($"bit flip in {disk.Names.Keys[which]}, offset {offset} of {file.DurableLength}");
+            one[0] ^= (byte)(1 << rng.Below(8));
+            world.TraceText($"bit flip in {disk.Names.Keys[which]}, offset {offset} of {file.DurableLength}");
             file.Damage(offset, one);
         }
     }
@@ -124,14 +124,14 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
     /// <summary>
     /// Picks a random offset, preferably near non-zero data, because most of a log segment is unused zeros.
     /// </summary>
-    private static long Place(SimFile file, ChanceSource chance)
+    private static long PickOffset(SimFile file, RandomSequence rng)
     {
         const int Tries = 20;
         Span<byte> around = stackalloc byte[16];
         long offset = 0;
         for (var i = 0; i < Tries; i++)
         {
-            offset = chance.Between(0, file.DurableLength - 1);
+            offset = rng.Between(0, file.DurableLength - 1);
             around.Clear();
             file.ReadDurable(around, offset);
             if (around.ContainsAnyExcept((byte)0))
@@ -144,18 +144,18 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
     }
 
     /// <summary>Replaces the newest log write with a copy of an earlier one.</summary>
-    private static void RepeatWrite(SimDisk disk, ChanceSource chance)
+    private static void RepeatWrite(SimDisk disk, RandomSequence rng)
     {
         var file = NewestLog(disk);
         const int HeaderBytes = 64;
-        var places = file?.LastPlaces.Where(place => place.Offset >= HeaderBytes).ToList();
+        var places = file?.RecentWrites.Where(place => place.Offset >= HeaderBytes).ToList();
         if (file is null || places is not { Count: > 1 })
         {
             return;
         }
 
         var (newest, length) = places[^1];
-        var (earlier, count) = places[chance.Below(places.Count - 1)];
+        var (earlier, count) = places[rng.Below(places.Count - 1)];
         if (earlier + count > newest || newest + count > file.DurableLength)
         {
             return;

@@ -20,11 +20,11 @@ internal sealed class EffectLedger : WorldObserver
     /// <summary>
     /// Registers an operation that is being sent, by its session stamp or else by the values it writes.
     /// </summary>
-    public void Sent(int place, IReadOnlyList<Step> steps, SessionStamp? stamp)
+    public void Sent(int number, IReadOnlyList<Step> steps, SessionStamp? stamp)
     {
         if (stamp is { } known)
         {
-            _byStamp[known] = place;
+            _byStamp[known] = number;
             return;
         }
 
@@ -32,7 +32,7 @@ internal sealed class EffectLedger : WorldObserver
         {
             if (step is { Kind: StepKind.Write or StepKind.Append, Argument: { } value })
             {
-                _byValue[value] = place;
+                _byValue[value] = number;
             }
         }
     }
@@ -47,7 +47,7 @@ internal sealed class EffectLedger : WorldObserver
                 _highest = entries[i].Index;
                 if (entries[i].Kind is EntryKind.Command && results[i].Status is CommandStatus.Ok)
                 {
-                    Note(entries[i], results[i]);
+                    RecordEffect(entries[i], results[i]);
                 }
             }
         }
@@ -108,7 +108,7 @@ internal sealed class EffectLedger : WorldObserver
     private bool IsAnticipated(Operation operation) =>
         operation.Steps is [{ Kind: StepKind.Compact } step] && step.Revision <= _trimmed;
 
-    private void Note(in LogEntry entry, in CommandResult result)
+    private void RecordEffect(in LogEntry entry, in CommandResult result)
     {
         if (!CommandCodec.TryDecode(entry.Payload, out var command) || command is null)
         {
@@ -116,31 +116,31 @@ internal sealed class EffectLedger : WorldObserver
         }
 
         _trimmed = command is Compact { IsTrim: true } trim ? trim.Revision : _trimmed;
-        int place;
+        int number;
         if (command.Session is { } stamp)
         {
-            if (!_byStamp.TryGetValue(stamp, out place))
+            if (!_byStamp.TryGetValue(stamp, out number))
             {
                 return;
             }
         }
-        else if (ValueOf(command) is not { } value || !_byValue.TryGetValue(value, out place))
+        else if (ValueOf(command) is not { } value || !_byValue.TryGetValue(value, out number))
         {
             return;
         }
 
-        while (_effects.Count <= place)
+        while (_effects.Count <= number)
         {
             _effects.Add(null);
         }
 
-        if (_effects[place] is null)
+        if (_effects[number] is null)
         {
-            _effects[place] = result;
+            _effects[number] = result;
         }
         else if (command.Session is null)
         {
-            Report("R10", $"Operation {place} without a session took effect twice, the second time at {entry.Id}.");
+            Report("R10", $"Operation {number} without a session took effect twice, the second time at {entry.Id}.");
         }
     }
 

@@ -9,9 +9,9 @@ internal sealed class FaultDriver
     private readonly SimNetwork _network;
     private readonly SimNode[] _nodes;
     private readonly IReadOnlyList<WorldObserver> _observers;
-    private readonly FaultAtlas _atlas;
+    private readonly FaultBudget _faultBudget;
     private readonly SimRoster _roster;
-    private readonly FirstMeetings _meetings;
+    private readonly BootstrapContacts _meetings;
     private readonly NetworkFaults _networkFaults;
     private readonly ProcessFaults _processFaults;
     private readonly DiskFaults _diskFaults;
@@ -23,19 +23,19 @@ internal sealed class FaultDriver
 
     public FaultDriver(
         SimWorld world, SimSettings settings, SimNetwork network, SimNode[] nodes,
-        IReadOnlyList<WorldObserver> observers, FaultAtlas atlas, SimRoster roster, Marks marks)
+        IReadOnlyList<WorldObserver> observers, FaultBudget faultBudget, SimRoster roster, CoverageCounters coverage)
     {
         _world = world;
         _network = network;
         _nodes = nodes;
         _observers = observers;
-        _atlas = atlas;
+        _faultBudget = faultBudget;
         _roster = roster;
-        _meetings = new FirstMeetings(network, nodes, atlas, settings.Voters);
+        _meetings = new BootstrapContacts(network, nodes, faultBudget, settings.Voters);
         _networkFaults = new NetworkFaults(world, network);
         _processFaults = new ProcessFaults(world, settings, nodes, this);
         _diskFaults = new DiskFaults(world, nodes, this);
-        _memberFaults = new MemberFaults(world, nodes, network, roster, this, marks);
+        _memberFaults = new MemberFaults(world, nodes, network, roster, this, coverage);
         _leaderFaults = new LeaderFaults(world, nodes, network, this);
         _upgrades = new UpgradeFaults(world, nodes, this);
         _losses = new LossFaults(world, nodes, observers);
@@ -48,7 +48,7 @@ internal sealed class FaultDriver
     /// <summary>
     /// Whether more data was destroyed than the cluster tolerates. It may then halt, if it reports the reason.
     /// </summary>
-    public bool HasLost => _losses.HasStruck;
+    public bool HasLost => _losses.HasTriggered;
 
     /// <summary>Whether an operator has requested a change of the voters.</summary>
     public bool HaveVotersChanged => _memberFaults.HasChanged;
@@ -70,7 +70,7 @@ internal sealed class FaultDriver
     {
         foreach (var fault in faults)
         {
-            _world.At(fault.At, () => Strike(fault));
+            _world.At(fault.At, () => Inject(fault));
         }
 
         _world.At(_world.Now + SuperviseEvery, Supervise);
@@ -88,36 +88,36 @@ internal sealed class FaultDriver
     });
 
     /// <summary>Whether the cluster can currently tolerate this node losing durable data.</summary>
-    public bool MayForget(SimNode node) =>
-        _memberFaults.IsQuiet && _atlas.MayForget(node, _nodes) && !_meetings.NeedsToBegin(node);
+    public bool MayLoseData(SimNode node) =>
+        _memberFaults.IsQuiet && _faultBudget.MayLoseData(node, _nodes) && !_meetings.NeedsToBegin(node);
 
     /// <summary>
     /// Whether the node's process may be stopped now. A restart would turn latent disk damage into data loss.
     /// </summary>
-    public bool MayEnd(SimNode node) => !node.IsPoisoned || MayForget(node);
+    public bool MayEnd(SimNode node) => !node.HasLatentDamage || MayLoseData(node);
 
     /// <summary>
     /// Heals a random majority. The other nodes may stay down, slow, or cut off in one or both directions.
     /// </summary>
     /// <returns>The node numbers of the majority.</returns>
-    public IReadOnlyList<int> HealQuorum(ChanceSource chance)
+    public IReadOnlyList<int> HealQuorum(RandomSequence rng)
     {
         IsOver = true;
-        var quorum = LiveQuorum.Draw(_nodes, _roster, _meetings, _memberFaults.MayStillChange, chance);
+        var quorum = LiveQuorum.Draw(_nodes, _roster, _meetings, _memberFaults.MayStillChange, rng);
         HealLinksAndDisks();
         foreach (var node in _nodes.Where(node => node.IsInUse))
         {
-            if (quorum.Contains(node.Place))
+            if (quorum.Contains(node.NodeSlot))
             {
                 Repair(node);
             }
             else if (_roster.Counts(node) && !_roster.IsVoter(node))
             {
-                HealOrCutOff(node, quorum, chance);
+                HealOrCutOff(node, quorum, rng);
             }
             else
             {
-                LeaveBroken(node, quorum, chance);
+                LeaveBroken(node, quorum, rng);
             }
         }
 
@@ -167,10 +167,10 @@ internal sealed class FaultDriver
     /// Either heals or fully isolates a learner that awaits promotion. A partly working one could be promoted, and
     /// would then count toward the quorum.
     /// </summary>
-    private void HealOrCutOff(SimNode node, List<int> quorum, ChanceSource chance)
+    private void HealOrCutOff(SimNode node, List<int> quorum, RandomSequence rng)
     {
-        if (!node.IsDamaged && chance.Below(2) == 0
-            && _roster.Committed.Find(new Raft.NodeId((ulong)node.Place)) is { Replaces: null })
+        if (!node.IsDamaged && rng.Below(2) == 0
+            && _roster.Committed.Find(new Raft.NodeId((ulong)node.NodeSlot)) is { Replaces: null })
         {
             Repair(node);
             return;
@@ -178,28 +178,28 @@ internal sealed class FaultDriver
 
         node.Disarm();
         node.PausedUntil = 0;
-        foreach (var place in quorum)
+        foreach (var slot in quorum)
         {
-            _network.Block(node.Place, place, isBlocked: true);
-            _network.Block(place, node.Place, isBlocked: true);
+            _network.Block(node.NodeSlot, slot, isBlocked: true);
+            _network.Block(slot, node.NodeSlot, isBlocked: true);
         }
 
-        TellLeftBroken(node, quorum, isMute: true, isDeaf: true);
+        NotifyLeftBroken(node, quorum, isMute: true, isDeaf: true);
     }
 
-    private void TellLeftBroken(SimNode node, List<int> quorum, bool isMute, bool isDeaf)
+    private void NotifyLeftBroken(SimNode node, List<int> quorum, bool isMute, bool isDeaf)
     {
         foreach (var observer in _observers)
         {
-            observer.LeftBroken(node.Place, quorum, isMute, isDeaf);
+            observer.LeftBroken(node.NodeSlot, quorum, isMute, isDeaf);
         }
     }
 
-    private void LeaveBroken(SimNode node, List<int> quorum, ChanceSource chance)
+    private void LeaveBroken(SimNode node, List<int> quorum, RandomSequence rng)
     {
         node.Disarm();
         node.PausedUntil = 0;
-        var how = chance.Below(5);
+        var how = rng.Below(5);
         if (how == 0 && MayEnd(node))
         {
             node.Crash(null);
@@ -207,26 +207,26 @@ internal sealed class FaultDriver
 
         if (!node.IsRunning)
         {
-            if (chance.Below(2) == 0)
+            if (rng.Below(2) == 0)
             {
                 node.DownUntil = long.MaxValue;
             }
         }
 
-        foreach (var place in quorum)
+        foreach (var slot in quorum)
         {
             if (how is 1 or 2)
             {
-                _network.Block(node.Place, place, isBlocked: true);
+                _network.Block(node.NodeSlot, slot, isBlocked: true);
             }
 
             if (how is 1 or 3)
             {
-                _network.Block(place, node.Place, isBlocked: true);
+                _network.Block(slot, node.NodeSlot, isBlocked: true);
             }
         }
 
-        TellLeftBroken(node, quorum, isMute: how is 1 or 2, isDeaf: how is 1 or 3);
+        NotifyLeftBroken(node, quorum, isMute: how is 1 or 2, isDeaf: how is 1 or 3);
         if (how == 4)
         {
             node.Speed.SyncExtra = 200_000;
@@ -253,7 +253,7 @@ internal sealed class FaultDriver
         _world.At(_world.Now + SuperviseEvery, Supervise);
     }
 
-    private void Strike(Fault fault)
+    private void Inject(Fault fault)
     {
         if (IsOver || !HasNodes(fault) || !IsOfThisRun(fault.Kind))
         {
@@ -267,48 +267,49 @@ internal sealed class FaultDriver
             return; // An undetectably lost tail might contain a membership change.
         }
 
-        if (fault.Kind is >= FaultKind.BitRot and <= FaultKind.StaleWrite && !MayForget(_nodes[fault.Nodes[0] - 1]))
+        if (fault.Kind is >= FaultKind.BitRot and <= FaultKind.StaleWrite && !MayLoseData(_nodes[fault.Nodes[0] - 1]))
         {
             const long TryAgain = 500_000;
-            _world.At(_world.Now + TryAgain, () => Strike(fault));
+            _world.At(_world.Now + TryAgain, () => Inject(fault));
             return;
         }
 
         _world.Trace(TraceKind.Fault, 0, (ulong)fault.Kind, (ulong)fault.Number);
-        _world.Say($"fault {fault.Number}: {fault.Kind} nodes {string.Join(',', fault.Nodes)} for {fault.Duration}");
+        _world.TraceText(
+            $"fault {fault.Number}: {fault.Kind} nodes {string.Join(',', fault.Nodes)} for {fault.Duration}");
         _world.Injected.Add($"fault.{fault.Kind}");
         foreach (var observer in _observers)
         {
-            observer.Struck(fault);
+            observer.FaultInjected(fault);
         }
 
         switch (fault.Kind)
         {
             case < FaultKind.Crash:
-                _networkFaults.Strike(fault, this);
+                _networkFaults.Inject(fault, this);
                 break;
             case < FaultKind.SlowDisk:
-                _processFaults.Strike(fault);
+                _processFaults.Inject(fault);
                 break;
             case FaultKind.WipedMajority or FaultKind.RottenCopies:
-                _losses.Strike(fault);
+                _losses.Inject(fault);
                 break;
             case < FaultKind.ClockDrift:
-                _diskFaults.Strike(fault);
+                _diskFaults.Inject(fault);
                 break;
             case < FaultKind.AddMember:
-                _processFaults.StrikeOther(fault);
+                _processFaults.InjectClockFault(fault);
                 break;
             case FaultKind.TakeSnapshot or FaultKind.OldLeaderReturns:
-                _leaderFaults.Strike(fault);
+                _leaderFaults.Inject(fault);
                 break;
             case >= FaultKind.UpgradeNode:
-                _upgrades.Strike(fault);
+                _upgrades.Inject(fault);
                 break;
             default:
                 if (!IsMembershipOver)
                 {
-                    _memberFaults.Strike(fault);
+                    _memberFaults.Inject(fault);
                 }
 
                 break;
@@ -321,23 +322,23 @@ internal sealed class FaultDriver
     /// <summary>Redirects a fault from nodes that are not in use to current members.</summary>
     private Fault Aim(Fault fault)
     {
-        if (fault.Nodes.All(place => _nodes[place - 1].IsInUse))
+        if (fault.Nodes.All(slot => _nodes[slot - 1].IsInUse))
         {
             return fault;
         }
 
         var members = _nodes.Where(node => node.IsInUse && _roster.IsMember(node)).ToArray();
-        var aimed = fault.Nodes.Select(place =>
-            _nodes[place - 1].IsInUse ? place : members[(place - 1) % members.Length].Place);
+        var aimed = fault.Nodes.Select(slot =>
+            _nodes[slot - 1].IsInUse ? slot : members[(slot - 1) % members.Length].NodeSlot);
         return fault with { Nodes = [.. aimed.Distinct()] };
     }
 
     /// <summary>Whether all of the fault's nodes exist. The shrinker may have reduced the number of nodes.</summary>
     private bool HasNodes(Fault fault)
     {
-        foreach (var place in fault.Nodes)
+        foreach (var slot in fault.Nodes)
         {
-            if (place < 1 || place > _nodes.Length)
+            if (slot < 1 || slot > _nodes.Length)
             {
                 return false;
             }

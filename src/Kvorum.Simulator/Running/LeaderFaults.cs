@@ -5,7 +5,7 @@ namespace Kvorum.Simulator;
 /// <summary>Isolates leaders and triggers manual snapshots.</summary>
 internal sealed class LeaderFaults(SimWorld world, SimNode[] nodes, SimNetwork network, FaultDriver driver)
 {
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
         if (fault.Kind is FaultKind.TakeSnapshot)
         {
@@ -88,9 +88,9 @@ internal sealed class LeaderFaults(SimWorld world, SimNode[] nodes, SimNetwork n
         {
             if (other != old)
             {
-                network.Block(old.Place, other.Place, isCut);
-                network.Block(other.Place, old.Place, isCut);
-                network.ClientBlocked[other.Place] = isCut && cutsOthersClients;
+                network.Block(old.NodeSlot, other.NodeSlot, isCut);
+                network.Block(other.NodeSlot, old.NodeSlot, isCut);
+                network.ClientBlocked[other.NodeSlot] = isCut && cutsOthersClients;
             }
         }
     }

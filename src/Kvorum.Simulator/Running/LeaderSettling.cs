@@ -45,8 +45,8 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
             ? $"Leadership does not settle: {_elections} elections since all faults were healed"
             : leader.Process?.Kvorum.Status.ClusterVersion >= ClusterVersion.Unattended
             && Voters.FirstOrDefault(node => PriorityOf(node) > PriorityOf(leader)) is { } better
-                ? $"Node {leader.Place} keeps leading, although node {better.Place} has a higher priority"
+                ? $"Node {leader.NodeSlot} keeps leading, although node {better.NodeSlot} has a higher priority"
                 : null;
 
-    private int PriorityOf(SimNode node) => settings.PriorityOf(node.Place);
+    private int PriorityOf(SimNode node) => settings.PriorityOf(node.NodeSlot);
 }

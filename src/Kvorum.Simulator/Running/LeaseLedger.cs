@@ -7,7 +7,7 @@ namespace Kvorum.Simulator;
 /// Tracks leases and their keys from the log, and checks responses against them. Ending a lease deletes exactly its
 /// keys (K4), and a lease does not expire within one TTL of its last acknowledged renewal (L1).
 /// </summary>
-internal sealed class LeaseLedger(SimPlan plan, Marks marks)
+internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
 {
     private const long Second = 1_000_000;
 
@@ -39,12 +39,12 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     public (string Rule, string Text)? Applied(
         Command command, in CommandResult result, ReadOnlySpan<WrittenValue> written, long now)
     {
-        (string, string)? wrong = null;
-        marks.ReachIf(command is LeaseExpire && result.Status is not CommandStatus.Ok, "lease.end.refused");
-        marks.ReachIf(command is LeaseCheckpoint && result.Count > 0, "lease.checkpoint");
+        (string, string)? problem = null;
+        coverage.ReachIf(command is LeaseExpire && result.Status is not CommandStatus.Ok, "lease.end.refused");
+        coverage.ReachIf(command is LeaseCheckpoint && result.Count > 0, "lease.checkpoint");
         if (result.Status is CommandStatus.Ok)
         {
-            wrong = command switch
+            problem = command switch
             {
                 LeaseGrant grant => Begin(grant, now),
                 Put { TtlSeconds: > 0 } put when written.Length > 0 => BeginOwn(put, written[0], now),
@@ -81,7 +81,7 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
             }
         }
 
-        return wrong;
+        return problem;
     }
 
     /// <summary>The lease created by the put with a TTL at this revision; 0 for none.</summary>
@@ -101,13 +101,13 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
     }
 
     /// <summary>Checks a "lease not found" response.</summary>
-    public string? Denied(long id, long invoked) =>
+    public string? CheckNotFound(long id, long invoked) =>
         _leases.TryGetValue(id, out var lease) && lease.GrantedAt < invoked && lease.EndedAt == 0
             ? $"lease {id} is reported missing, but the log has not ended it"
             : null;
 
     /// <summary>Checks the TTL and keys that a lease query returned.</summary>
-    public string? Told(LeaseView view, long invoked)
+    public string? CheckQueryResult(LeaseView view, long invoked)
     {
         if (!_leases.TryGetValue(view.Id, out var lease) || (lease.EndedAt > 0 && lease.EndedAt < invoked))
         {
@@ -160,9 +160,9 @@ internal sealed class LeaseLedger(SimPlan plan, Marks marks)
         _alive--;
         lease.EndedAt = now;
         lease.IsExpired = isExpired;
-        marks.ReachIf(isExpired && lease.Keys.Count > 0, "lease.expired.with.keys");
-        marks.ReachIf(isExpired && lease.IsKept, "lease.expired.after.renewals");
-        marks.ReachIf(!isExpired && lease.Keys.Count > 0, "lease.revoked.with.keys");
+        coverage.ReachIf(isExpired && lease.Keys.Count > 0, "lease.expired.with.keys");
+        coverage.ReachIf(isExpired && lease.IsKept, "lease.expired.after.renewals");
+        coverage.ReachIf(!isExpired && lease.Keys.Count > 0, "lease.revoked.with.keys");
         var steps = new List<Step>();
         foreach (ref readonly var change in written)
         {

@@ -12,20 +12,20 @@ internal static class LiveQuorum
     /// Whether a requested membership change may still start. Its quorum is unknown, so all undamaged nodes are picked.
     /// </param>
     public static List<int> Draw(
-        IReadOnlyList<SimNode> nodes, SimRoster roster, FirstMeetings meetings, bool mayStillChange,
-        ChanceSource chance)
+        IReadOnlyList<SimNode> nodes, SimRoster roster, BootstrapContacts meetings, bool mayStillChange,
+        RandomSequence rng)
     {
         List<Membership> memberships = [roster.Committed, .. roster.Undecided()];
         memberships.AddRange(memberships.SelectMany(Promoted).ToArray());
-        var places = nodes.Where(node => node.IsInUse && !node.IsDamaged && !meetings.IsAwaitingInVain(node))
-            .Select(node => node.Place).ToList();
-        chance.Shuffle(places);
+        var slots = nodes.Where(node => node.IsInUse && !node.IsDamaged && !meetings.IsAwaitingInVain(node))
+            .Select(node => node.NodeSlot).ToList();
+        rng.Shuffle(slots);
         var quorum = new List<int>();
-        foreach (var place in places)
+        foreach (var slot in slots)
         {
-            if (mayStillChange || memberships.Any(membership => Lacks(membership, quorum, place)))
+            if (mayStillChange || memberships.Any(membership => Lacks(membership, quorum, slot)))
             {
-                quorum.Add(place);
+                quorum.Add(slot);
             }
         }
 
@@ -59,17 +59,17 @@ internal static class LiveQuorum
     }
 
     /// <summary>Whether the node belongs to a voter set that has no majority among the picked nodes yet.</summary>
-    private static bool Lacks(Membership membership, List<int> quorum, int place) =>
-        Lacks(membership.Voters, quorum, place) || Lacks(membership.OutgoingVoters, quorum, place);
+    private static bool Lacks(Membership membership, List<int> quorum, int slot) =>
+        Lacks(membership.Voters, quorum, slot) || Lacks(membership.OutgoingVoters, quorum, slot);
 
-    private static bool Lacks(ReadOnlySpan<NodeId> voters, List<int> quorum, int place)
+    private static bool Lacks(ReadOnlySpan<NodeId> voters, List<int> quorum, int slot)
     {
         var count = 0;
         var isVoter = false;
         foreach (var voter in voters)
         {
             count += quorum.Contains((int)voter.Value) ? 1 : 0;
-            isVoter |= voter.Value == (ulong)place;
+            isVoter |= voter.Value == (ulong)slot;
         }
 
         return isVoter && count <= voters.Length / 2;

@@ -8,12 +8,12 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
     private const int SegmentHeaderBytes = 64;
 
     /// <summary>Whether the loss has begun. From then on the cluster may be unavailable, but must stay safe.</summary>
-    public bool HasStruck { get; private set; }
+    public bool HasTriggered { get; private set; }
 
     /// <summary>Damages the fault's nodes, either all at once or one by one over the fault's duration.</summary>
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
-        HasStruck = true;
+        HasTriggered = true;
         var step = fault.Duration / fault.Nodes.Count;
         for (var i = 0; i < fault.Nodes.Count; i++)
         {
@@ -31,9 +31,9 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
 
         if (step == 0)
         {
-            foreach (var place in fault.Nodes)
+            foreach (var slot in fault.Nodes)
             {
-                nodes[place - 1].Start();
+                nodes[slot - 1].Start();
             }
         }
     }
@@ -49,7 +49,7 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         node.Crash(CrashKeeps.Everything);
         foreach (var observer in observers)
         {
-            observer.Lost(node.Place, fault); // The node acknowledged writes until now.
+            observer.Lost(node.NodeSlot, fault); // The node acknowledged writes until now.
         }
 
         world.Injected.Add("disk.damaged");
@@ -60,8 +60,9 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         }
         else
         {
-            var entity = ((ulong)fault.Number << 8) | (uint)node.Place;
-            Rot(node.Disk, Math.Clamp(fault.Amount, 1, 16), new ChanceSource(world.Chance, ChanceStream.Fault, entity));
+            var entity = ((ulong)fault.Number << 8) | (uint)node.NodeSlot;
+            FlipBits(node.Disk, Math.Clamp(fault.Amount, 1, 16), new RandomSequence(
+                world.Rng, RandomStreamId.Fault, entity));
         }
     }
 
@@ -69,25 +70,25 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
     /// Flips bits in log and snapshot files. It spares the newest complete log write, because damage there looks like a
     /// torn write and is undetectable if every copy has it (docs/formats.md).
     /// </summary>
-    private void Rot(SimDisk disk, long flips, ChanceSource chance)
+    private void FlipBits(SimDisk disk, long flips, RandomSequence rng)
     {
-        var places = Places(disk);
+        var ranges = WrittenRanges(disk);
         Span<byte> one = stackalloc byte[1];
-        for (var i = 0; i < flips && places.Count > 0; i++)
+        for (var i = 0; i < flips && ranges.Count > 0; i++)
         {
-            var (name, file, from, length) = places[chance.Below(places.Count)];
-            var offset = from + chance.Below(length);
+            var (name, file, from, length) = ranges[rng.Below(ranges.Count)];
+            var offset = from + rng.Below(length);
             file.ReadDurable(one, offset);
-            one[0] ^= (byte)(1 << chance.Below(8));
-            world.Say($"bit flip in {name}, offset {offset} of {file.DurableLength}");
+            one[0] ^= (byte)(1 << rng.Below(8));
+            world.TraceText($"bit flip in {name}, offset {offset} of {file.DurableLength}");
             file.Damage(offset, one);
         }
     }
 
-    private static List<(string Name, SimFile File, long From, int Length)> Places(SimDisk disk)
+    private static List<(string Name, SimFile File, long From, int Length)> WrittenRanges(SimDisk disk)
     {
-        var places = new List<(string Name, SimFile File, long From, int Length)>();
-        var newest = disk.Names.Where(name => IsLog(name.Key) && name.Value.NewestWhole is not null)
+        var ranges = new List<(string Name, SimFile File, long From, int Length)>();
+        var newest = disk.Names.Where(name => IsLog(name.Key) && name.Value.NewestCompleteWrite is not null)
             .Select(name => name.Key).LastOrDefault();
         foreach (var (name, file) in disk.Names)
         {
@@ -96,18 +97,18 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
                 continue;
             }
 
-            var end = name == newest ? file.NewestWhole ?? 0 : file.DurableLength;
-            foreach (var (offset, count) in file.LastPlaces)
+            var end = name == newest ? file.NewestCompleteWrite ?? 0 : file.DurableLength;
+            foreach (var (offset, count) in file.RecentWrites)
             {
                 var length = (int)(Math.Min(offset + count, end) - offset);
                 if (offset >= SegmentHeaderBytes && length > 0)
                 {
-                    places.Add((name, file, offset, length));
+                    ranges.Add((name, file, offset, length));
                 }
             }
         }
 
-        return places;
+        return ranges;
     }
 
     private static bool IsLog(string name) => name.EndsWith(".wal", StringComparison.Ordinal);

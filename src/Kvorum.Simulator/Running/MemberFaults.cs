@@ -6,10 +6,11 @@ namespace Kvorum.Simulator;
 /// Adds, removes, replaces and moves members, and transfers leadership, concurrently with other faults.
 /// </summary>
 internal sealed class MemberFaults(
-    SimWorld world, SimNode[] nodes, SimNetwork network, SimRoster roster, FaultDriver driver, Marks marks)
+    SimWorld world, SimNode[] nodes, SimNetwork network, SimRoster roster, FaultDriver driver,
+    CoverageCounters coverage)
 {
-    private readonly Operators _operators = new(world, nodes, marks);
-    private readonly MovingMachines _moves = new(nodes, roster, driver, marks);
+    private readonly Operators _operators = new(world, nodes, coverage);
+    private readonly AddressChanges _moves = new(nodes, roster, driver, coverage);
     private readonly SortedSet<int> _spares = [];
     private readonly HashSet<int> _leaving = [];
     private int _updates;
@@ -29,14 +30,14 @@ internal sealed class MemberFaults(
     /// <summary>Adds the run's initial learners.</summary>
     public void AddLearners(int voters, int learners)
     {
-        for (var place = voters + 1; place <= voters + learners; place++)
+        for (var slot = voters + 1; slot <= voters + learners; slot++)
         {
-            Enlist(nodes[place - 1]);
-            AskUntilAdded(nodes[place - 1], 0);
+            Enlist(nodes[slot - 1]);
+            AskUntilAdded(nodes[slot - 1], 0);
         }
     }
 
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
         if (nodes[fault.Nodes[0] - 1].Process is not { IsOpen: true } asked)
         {
@@ -63,7 +64,7 @@ internal sealed class MemberFaults(
             return;
         }
 
-        marks.ReachIf(AnyCut(), "members.change.asked.during.partition");
+        coverage.ReachIf(AnyCut(), "members.change.asked.during.partition");
         asked = Deposed() is { } deposed && fault.Amount % 3 == 0 ? deposed : asked;
         switch (fault.Kind)
         {
@@ -99,13 +100,13 @@ internal sealed class MemberFaults(
 
         foreach (var node in nodes)
         {
-            if (node.IsInUse && roster.WasRemoved(node) && !roster.Committed.IsJoint && _leaving.Add(node.Place))
+            if (node.IsInUse && roster.WasRemoved(node) && !roster.Committed.IsJoint && _leaving.Add(node.NodeSlot))
             {
                 const int LifeMax = 15_000_000;
                 world.Injected.Add("member.removed");
-                var chance = new ChanceSource(world.Chance, ChanceStream.Machine, (ulong)node.Place);
-                var life = 1_000_000 + chance.Below(LifeMax);
-                if (chance.Below(2) == 0)
+                var rng = new RandomSequence(world.Rng, RandomStreamId.Machine, (ulong)node.NodeSlot);
+                var life = 1_000_000 + rng.Below(LifeMax);
+                if (rng.Below(2) == 0)
                 {
                     world.At(world.Now + (life / 2), () => StartAgain(node));
                 }
@@ -116,20 +117,20 @@ internal sealed class MemberFaults(
     }
 
     private MemberAddress AddressOf(SimNode node) =>
-        new((ulong)node.Place, $"n{node.Place}", _moves.AddressOf(node), []);
+        new((ulong)node.NodeSlot, $"n{node.NodeSlot}", _moves.AddressOf(node), []);
 
     /// <summary>Restarts a removed node with its old data directory.</summary>
     private void StartAgain(SimNode node)
     {
         node.Crash(null);
         node.Start();
-        marks.ReachIf(
+        coverage.ReachIf(
             node.Process is { Raft.IsRemoved: false }, "members.removed.node.starts.with.its.old.membership");
     }
 
     private static void Retire(SimNode node)
     {
-        node.StopInOrder();
+        node.StopGracefully();
         node.IsInUse = false;
     }
 
@@ -142,7 +143,7 @@ internal sealed class MemberFaults(
 
         var running = nodes.Where(node => node.Process is { IsOpen: true } && roster.IsVoter(node)).ToArray();
         var change = new MemberChange(
-            MemberChangeKind.Add, (ulong)learner.Place, AddressOf(learner), StaysLearner: true);
+            MemberChangeKind.Add, (ulong)learner.NodeSlot, AddressOf(learner), StaysLearner: true);
         if (running.Length > 0)
         {
             _operators.Change(
@@ -150,7 +151,7 @@ internal sealed class MemberFaults(
         }
         else
         {
-            world.At(world.Now + Operators.AskAgain, () => AskUntilAdded(learner, turn + 1));
+            world.At(world.Now + Operators.RetryDelay, () => AskUntilAdded(learner, turn + 1));
         }
     }
 
@@ -159,9 +160,9 @@ internal sealed class MemberFaults(
         if (fault.Amount % 7 == 0 && nodes.FirstOrDefault(roster.WasRemoved) is { } gone)
         {
             // Ids cannot be reused, so this request must be refused.
-            var again = new MemberChange(MemberChangeKind.Add, (ulong)gone.Place, AddressOf(gone));
-            _operators.Change(asked, again, "used.again", answer =>
-                marks.ReachIf(answer is AdminAnswer.Refused, "members.used.id.refused"));
+            var again = new MemberChange(MemberChangeKind.Add, (ulong)gone.NodeSlot, AddressOf(gone));
+            _operators.Change(asked, again, "used.again", response =>
+                coverage.ReachIf(response is OperatorOutcome.Refused, "members.used.id.refused"));
             return;
         }
 
@@ -175,8 +176,8 @@ internal sealed class MemberFaults(
         Enlist(node);
         HasChanged = true;
         var staysLearner = fault.Amount % 5 == 0;
-        var change = new MemberChange(MemberChangeKind.Add, (ulong)node.Place, AddressOf(node), staysLearner);
-        _operators.Change(asked, change, "add", answer => Spare(node, answer));
+        var change = new MemberChange(MemberChangeKind.Add, (ulong)node.NodeSlot, AddressOf(node), staysLearner);
+        _operators.Change(asked, change, "add", response => Spare(node, response));
     }
 
     private void Remove(SimNode asked, Fault fault)
@@ -189,19 +190,19 @@ internal sealed class MemberFaults(
         }
 
         HasChanged = true;
-        var change = new MemberChange(MemberChangeKind.Remove, (ulong)target.Place, null);
-        marks.ReachIf(!target.IsRunning, "members.remove.of.one.that.is.down");
+        var change = new MemberChange(MemberChangeKind.Remove, (ulong)target.NodeSlot, null);
+        coverage.ReachIf(!target.IsRunning, "members.remove.of.one.that.is.down");
         _operators.Change(asked, change, "remove", _ => { });
         if (fault.Amount % 4 == 1)
         {
-            Rival(asked, target, fault.Amount / 4);
+            RemoveConcurrently(asked, target, fault.Amount / 4);
         }
     }
 
     /// <summary>
     /// Sends a concurrent removal request through another node, for the same member or a different one.
     /// </summary>
-    private void Rival(SimNode busy, SimNode target, long number)
+    private void RemoveConcurrently(SimNode busy, SimNode target, long number)
     {
         var others = nodes.Where(node => node != busy && node.Process is { IsOpen: true } && roster.IsMember(node));
         if (others.FirstOrDefault() is not { } asked)
@@ -211,7 +212,7 @@ internal sealed class MemberFaults(
 
         var other = Member(number, votersOnly: true);
         var goes = number % 2 == 0 && other != target && MayLose(other) ? other : target;
-        var change = new MemberChange(MemberChangeKind.Remove, (ulong)goes.Place, null);
+        var change = new MemberChange(MemberChangeKind.Remove, (ulong)goes.NodeSlot, null);
         _operators.Change(asked, change, "remove", _ => { });
     }
 
@@ -226,8 +227,8 @@ internal sealed class MemberFaults(
 
         Enlist(node);
         HasChanged = true;
-        var change = new MemberChange(MemberChangeKind.Replace, (ulong)target.Place, AddressOf(node));
-        _operators.Change(asked, change, "replace", answer => Spare(node, answer));
+        var change = new MemberChange(MemberChangeKind.Replace, (ulong)target.NodeSlot, AddressOf(node));
+        _operators.Change(asked, change, "replace", response => Spare(node, response));
     }
 
     private void Update(SimNode member, Fault fault)
@@ -237,11 +238,11 @@ internal sealed class MemberFaults(
             return;
         }
 
-        var clientUrl = $"http://n{member.Place}-{++_updates}";
+        var clientUrl = $"http://n{member.NodeSlot}-{++_updates}";
         var address = AddressOf(member) with { ClientUrls = [clientUrl] };
         var asked = fault.Amount % 2 == 0 ? driver.Leader() ?? member : member;
         _operators.Change(
-            asked, new MemberChange(MemberChangeKind.Update, (ulong)member.Place, address), "update", _ => { });
+            asked, new MemberChange(MemberChangeKind.Update, (ulong)member.NodeSlot, address), "update", _ => { });
     }
 
     private void Move(SimNode member, Fault fault)
@@ -255,7 +256,7 @@ internal sealed class MemberFaults(
 
     private void Transfer(SimProcess asked, Fault fault)
     {
-        ulong? to = fault.Amount % 2 == 0 ? null : (ulong)Member(fault.Amount / 2, votersOnly: false).Place;
+        ulong? to = fault.Amount % 2 == 0 ? null : (ulong)Member(fault.Amount / 2, votersOnly: false).NodeSlot;
         _operators.Transfer(asked, to, "transfer", () => { });
     }
 
@@ -269,17 +270,17 @@ internal sealed class MemberFaults(
     private bool AnyCut()
     {
         var members = nodes.Where(roster.IsMember).ToArray();
-        return members.Any(from => members.Any(to => from != to && network.IsBlocked(from.Place, to.Place)));
+        return members.Any(from => members.Any(to => from != to && network.IsBlocked(from.NodeSlot, to.NodeSlot)));
     }
 
     /// <summary>
     /// Keeps a node whose addition was refused for a later attempt. Its directory has never belonged to a member.
     /// </summary>
-    private void Spare(SimNode node, AdminAnswer answer)
+    private void Spare(SimNode node, OperatorOutcome response)
     {
-        if (answer is AdminAnswer.Refused && !roster.IsMember(node) && !roster.WasRemoved(node))
+        if (response is OperatorOutcome.Refused && !roster.IsMember(node) && !roster.WasRemoved(node))
         {
-            _spares.Add(node.Place);
+            _spares.Add(node.NodeSlot);
         }
     }
 
@@ -287,12 +288,12 @@ internal sealed class MemberFaults(
     {
         if (_spares.Count > 0)
         {
-            var place = _spares.Min;
-            _spares.Remove(place);
-            return nodes[place - 1];
+            var slot = _spares.Min;
+            _spares.Remove(slot);
+            return nodes[slot - 1];
         }
 
-        return nodes.FirstOrDefault(node => !node.IsInUse && !_leaving.Contains(node.Place));
+        return nodes.FirstOrDefault(node => !node.IsInUse && !_leaving.Contains(node.NodeSlot));
     }
 
     private void Enlist(SimNode node)
@@ -303,7 +304,7 @@ internal sealed class MemberFaults(
                 .Select(voter => AddressOf(nodes[(int)voter.Value - 1]) with { Name = "" }),
         ];
         node.IsInUse = true;
-        network.InUse = Math.Max(network.InUse, node.Place);
+        network.InUse = Math.Max(network.InUse, node.NodeSlot);
         node.Start();
     }
 

@@ -3,7 +3,7 @@ namespace Kvorum.Simulator;
 /// <summary>Injects network partitions, and slow, flapping or corrupting links.</summary>
 internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
 {
-    public void Strike(Fault fault, FaultDriver driver)
+    public void Inject(Fault fault, FaultDriver driver)
     {
         switch (fault.Kind)
         {
@@ -43,9 +43,9 @@ internal sealed class NetworkFaults(SimWorld world, SimNetwork network)
 
     private void CutClients(Fault fault, bool isCut)
     {
-        foreach (var place in fault.Nodes)
+        foreach (var slot in fault.Nodes)
         {
-            network.ClientBlocked[place] = isCut;
+            network.ClientBlocked[slot] = isCut;
         }
     }
 

@@ -7,7 +7,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
 
     private CrashKeeps Keeps => (CrashKeeps)settings.CrashKeeps;
 
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
         var node = nodes[fault.Nodes[0] - 1];
         switch (fault.Kind)
@@ -38,7 +38,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
 
                 break;
             case FaultKind.RestartLoop:
-                Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), ChanceOf(fault));
+                Loop(node, world.Now + fault.Duration, Math.Max(1_000, fault.Amount), RngOf(fault));
                 break;
             case FaultKind.PowerLoss:
                 LosePower(fault);
@@ -51,7 +51,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         }
     }
 
-    public void StrikeOther(Fault fault)
+    public void InjectClockFault(Fault fault)
     {
         var node = nodes[fault.Nodes[0] - 1];
         switch (fault.Kind)
@@ -81,7 +81,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
 
     private static void Arm(SimNode node, Fault fault)
     {
-        if (node.IsPoisoned || node.Process is not { DiskHandle: { } disk } process)
+        if (node.HasLatentDamage || node.Process is not { DiskHandle: { } disk } process)
         {
             return;
         }
@@ -111,7 +111,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
     }
 
     /// <summary>Creates a random sequence for one fault, so that removing the fault changes no other draw.</summary>
-    private ChanceSource ChanceOf(Fault fault) => new(world.Chance, ChanceStream.Fault, (ulong)fault.Number);
+    private RandomSequence RngOf(Fault fault) => new(world.Rng, RandomStreamId.Fault, (ulong)fault.Number);
 
     private void Pause(SimNode node, Fault fault)
     {
@@ -133,7 +133,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         }
     }
 
-    private void Loop(SimNode node, long until, long life, ChanceSource chance)
+    private void Loop(SimNode node, long until, long life, RandomSequence rng)
     {
         if (world.Now >= until)
         {
@@ -141,24 +141,24 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             return;
         }
 
-        End(node, 1 + chance.Below((int)Math.Min(life, 1_000_000)), Keeps);
-        driver.After(2 + chance.Below((int)Math.Min(2 * life, 2_000_000)), () => Loop(node, until, life, chance));
+        End(node, 1 + rng.Below((int)Math.Min(life, 1_000_000)), Keeps);
+        driver.After(2 + rng.Below((int)Math.Min(2 * life, 2_000_000)), () => Loop(node, until, life, rng));
     }
 
     private void LosePower(Fault fault)
     {
         foreach (var node in nodes)
         {
-            if (node.IsPoisoned)
+            if (node.HasLatentDamage)
             {
                 return; // Latent disk damage would surface just as all nodes lose their volatile state.
             }
         }
 
-        var chance = ChanceOf(fault);
+        var rng = RngOf(fault);
         foreach (var node in nodes)
         {
-            var down = fault.Duration / 2 + chance.Exponential(fault.Duration / 2);
+            var down = fault.Duration / 2 + rng.Exponential(fault.Duration / 2);
             node.DownUntil = world.Now + down;
             node.Crash(Keeps);
             driver.After(down, node.Start);
@@ -188,7 +188,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         if (node.IsRunning && driver.MayEnd(node) && node.PausedUntil <= world.Now)
         {
             node.DownUntil = world.Now + duration;
-            node.StopInOrder();
+            node.StopGracefully();
             driver.After(duration, node.Start);
         }
     }

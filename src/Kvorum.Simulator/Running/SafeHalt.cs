@@ -9,7 +9,7 @@ namespace Kvorum.Simulator;
 internal static class SafeHalt
 {
     /// <summary>What a node does after the loss.</summary>
-    private enum Stand
+    private enum NodeCondition
     {
         /// <summary>The node runs and may vote, because it has detected no loss.</summary>
         Remembers = 0,
@@ -28,13 +28,13 @@ internal static class SafeHalt
     /// Whether a majority can still vote, according to the membership in the newest of their logs. The cluster must
     /// then keep serving, with all invariants in force. A joint membership needs a majority of both voter sets.
     /// </summary>
-    public static bool GoesOn(IReadOnlyList<SimNode> nodes)
+    public static bool HasIntactMajority(IReadOnlyList<SimNode> nodes)
     {
-        var whole = nodes.Where(node => StandOf(node) is Stand.Remembers).ToList();
-        var newest = whole.MaxBy(node => (node.Process!.Raft!.LastEntry.Term, node.Process.Raft.LastEntry.Index));
+        var intact = nodes.Where(node => ConditionOf(node) is NodeCondition.Remembers).ToList();
+        var newest = intact.MaxBy(node => (node.Process!.Raft!.LastEntry.Term, node.Process.Raft.LastEntry.Index));
         return newest?.Process?.Raft?.Membership is { } membership
-            && IsMajority(whole, membership.Voters)
-            && (!membership.IsJoint || IsMajority(whole, membership.OutgoingVoters));
+            && IsMajority(intact, membership.Voters)
+            && (!membership.IsJoint || IsMajority(intact, membership.OutgoingVoters));
     }
 
     /// <returns>
@@ -44,15 +44,16 @@ internal static class SafeHalt
     {
         foreach (var node in nodes.Where(node => node.IsInUse))
         {
-            if (StandOf(node) is Stand.Silent)
+            if (ConditionOf(node) is NodeCondition.Silent)
             {
-                return $"Node {node.Place} is not voting and reports no "
+                return $"Node {node.NodeSlot} is not voting and reports no "
                     + $"reason{(node.Process is null ? ": it is down" : "")}.";
             }
 
             if (node.Process?.Raft is { Role: Role.Leader } raft)
             {
-                return $"Node {node.Place} leads term {raft.Term} although no majority has intact state: {Tell(nodes)}";
+                return $"Node {node.NodeSlot} leads term {raft.Term} although no majority has intact state: "
+                    + $"{Describe(nodes)}";
             }
         }
 
@@ -60,27 +61,27 @@ internal static class SafeHalt
     }
 
     /// <summary>Summarizes each node's condition and reported reason in one line.</summary>
-    public static string Tell(IReadOnlyList<SimNode> nodes) => string.Join(
+    public static string Describe(IReadOnlyList<SimNode> nodes) => string.Join(
         "; ", nodes.Where(node => node.IsInUse).Select(node =>
-            $"{node.Place} {StandOf(node).ToString().ToLowerInvariant()}"
+            $"{node.NodeSlot} {ConditionOf(node).ToString().ToLowerInvariant()}"
             + ((node.Refusal ?? ReasonOf(node)) is { } reason ? $" ({reason})" : "")));
 
-    private static bool IsMajority(List<SimNode> whole, ReadOnlySpan<NodeId> voters)
+    private static bool IsMajority(List<SimNode> intact, ReadOnlySpan<NodeId> voters)
     {
         var count = 0;
         foreach (var voter in voters)
         {
-            count += whole.Exists(node => (ulong)node.Place == voter.Value) ? 1 : 0;
+            count += intact.Exists(node => (ulong)node.NodeSlot == voter.Value) ? 1 : 0;
         }
 
         return count > voters.Length / 2;
     }
 
-    private static Stand StandOf(SimNode node) => node.Process switch
+    private static NodeCondition ConditionOf(SimNode node) => node.Process switch
     {
-        null => node.Refusal is { Length: > 0 } ? Stand.Refuses : Stand.Silent,
-        { Raft.MayVote: true } => Stand.Remembers,
-        { } => ReasonOf(node) is { Length: > 0 } ? Stand.Waits : Stand.Silent,
+        null => node.Refusal is { Length: > 0 } ? NodeCondition.Refuses : NodeCondition.Silent,
+        { Raft.MayVote: true } => NodeCondition.Remembers,
+        { } => ReasonOf(node) is { Length: > 0 } ? NodeCondition.Waits : NodeCondition.Silent,
     };
 
     private static string? ReasonOf(SimNode node) =>

@@ -14,7 +14,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, long> _injected = [];
-    private readonly Dictionary<string, long> _marks = [];
+    private readonly Dictionary<string, long> _coverage = [];
     private readonly List<SimResult> _failures = [];
     private long _next;
     private volatile bool _isOver;
@@ -36,7 +36,7 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             {
                 return new SweepTotals(
                     _seeds, _runs, (double)_simulated / 1e6, _operations, _events, _safeHalts, _hash,
-                    Sorted(_injected), Sorted(_marks), [.. _failures]);
+                    Sorted(_injected), Sorted(_coverage), [.. _failures]);
             }
         }
     }
@@ -73,13 +73,13 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
     {
         while (!_isOver)
         {
-            var place = Interlocked.Increment(ref _next) - 1;
-            if (place >= options.Count)
+            var index = Interlocked.Increment(ref _next) - 1;
+            if (index >= options.Count)
             {
                 return;
             }
 
-            var seed = unchecked(options.First + (ulong)place);
+            var seed = unchecked(options.First + (ulong)index);
             try
             {
                 Add(seed, RunSeed(seed));
@@ -122,9 +122,9 @@ public sealed class SeedSweep(SweepOptions options, Func<ulong, SimPlan> plan, F
             _safeHalts += result.IsSafeHalt ? 1 : 0;
 
             // Sum the hashes, so that the order in which seeds finish does not matter.
-            _hash = unchecked(_hash + new KeyedChance(seed).Bits(ChanceStream.Phase, result.TraceHash, 0));
+            _hash = unchecked(_hash + new KeyedRandom(seed).Bits(RandomStreamId.Phase, result.TraceHash, 0));
             Count(_injected, result.Injected);
-            Count(_marks, result.Marks);
+            Count(_coverage, result.CoverageCounts);
             if (result.Violation is not null)
             {
                 _failures.Add(result);
@@ -163,5 +163,5 @@ public sealed record SweepTotals(
     long SafeHalts,
     ulong Hash,
     IReadOnlyDictionary<string, long> Injected,
-    IReadOnlyDictionary<string, long> Marks,
+    IReadOnlyDictionary<string, long> CoverageCounts,
     IReadOnlyList<SimResult> Failures);

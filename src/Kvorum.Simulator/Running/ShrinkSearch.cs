@@ -29,7 +29,7 @@ internal sealed class ShrinkSearch(
     /// The virtual time at which a candidate that has not failed is abandoned. This saves most of a run's cost, which
     /// comes after the point of failure.
     /// </summary>
-    private long Patience
+    private long TimeLimit
     {
         get
         {
@@ -50,13 +50,13 @@ internal sealed class ShrinkSearch(
         {
             var count = Math.Min(workers, candidates.Count - from);
             var results = new SimResult?[count];
-            var patience = Patience;
+            var timeLimit = TimeLimit;
             var start = from;
             Parallel.For(0, count, new ParallelOptions { MaxDegreeOfParallelism = workers }, i =>
             {
                 if (!IsTheSame(candidates[start + i]))
                 {
-                    results[i] = run(candidates[start + i], patience);
+                    results[i] = run(candidates[start + i], timeLimit);
                 }
             });
             Runs += results.Count(result => result is not null);

@@ -59,7 +59,7 @@ public sealed class Shrinker(
     ];
 
     private ShrinkSearch _search = null!; // Set by Shrink before anything else.
-    private ChanceSource _chance = null!;
+    private RandomSequence _rng = null!;
 
     /// <summary>Runs made so far.</summary>
     public int Runs => _search?.Runs ?? 0;
@@ -79,7 +79,7 @@ public sealed class Shrinker(
         }
 
         _search = new ShrinkSearch(run, isOver, runsMax, workers, failure);
-        _chance = new ChanceSource(new KeyedChance(failure.Plan.Seed), ChanceStream.Site, 1);
+        _rng = new RandomSequence(new KeyedRandom(failure.Plan.Seed), RandomStreamId.Site, 1);
         CutTheEnd();
         RemoveNoise();
         ShortenSafetyPhase();
@@ -95,7 +95,7 @@ public sealed class Shrinker(
             Remove(OperationsOf, WithOperations);
             ResetSettings();
             ShortenSafetyPhase();
-            CutWithOtherChance(IdleRoundsMax);
+            TryRandomSubsets(IdleRoundsMax);
         }
         while (Size(Plan) < before && _search.MayRun);
 
@@ -163,7 +163,7 @@ public sealed class Shrinker(
             }
         }
 
-        CutWithOtherChance(RoughRoundsMax);
+        TryRandomSubsets(RoughRoundsMax);
     }
 
     /// <summary>
@@ -173,7 +173,7 @@ public sealed class Shrinker(
     {
         for (var every = 64; every >= 2 && Plan.Operations.Count > OperationsGoal; every /= 2)
         {
-            var rest = Plan.Operations.Where((_, place) => place % every == every - 1).ToArray();
+            var rest = Plan.Operations.Where((_, index) => index % every == every - 1).ToArray();
             if (rest.Length > 1 && _search.First(SeedsOf(WithOperations(Plan, rest))) >= 0)
             {
                 return;
@@ -227,9 +227,9 @@ public sealed class Shrinker(
         for (var from = 0; from < list(Plan).Count && _search.MayRun;)
         {
             var candidates = new List<SimPlan>();
-            for (var place = from; place < list(Plan).Count && candidates.Count < workers; place += chunk)
+            for (var index = from; index < list(Plan).Count && candidates.Count < workers; index += chunk)
             {
-                candidates.Add(with(Plan, Without(list(Plan), place, chunk)));
+                candidates.Add(with(Plan, Without(list(Plan), index, chunk)));
             }
 
             var taken = _search.First(candidates);
@@ -249,7 +249,7 @@ public sealed class Shrinker(
         var plans = new List<SimPlan> { plan };
         while (plans.Count < SeedsPerCut)
         {
-            plans.Add(plan with { Seed = _chance.Bits() >> 32 });
+            plans.Add(plan with { Seed = _rng.Bits() >> 32 });
         }
 
         return plans;
@@ -312,14 +312,14 @@ public sealed class Shrinker(
     /// Tries random subsets with new seeds until the plan is small enough. This helps with timing-dependent failures,
     /// which disappear when any single item is removed.
     /// </summary>
-    private void CutWithOtherChance(int idleRoundsMax)
+    private void TryRandomSubsets(int idleRoundsMax)
     {
         for (var idle = 0; idle < idleRoundsMax && !IsReadable && _search.MayRun; idle++)
         {
             var candidates = new List<SimPlan>();
             for (var i = 0; i < 2 * SeedsPerCut; i++)
             {
-                candidates.Add(SomeOf(Plan) with { Seed = _chance.Bits() >> 32 });
+                candidates.Add(SomeOf(Plan) with { Seed = _rng.Bits() >> 32 });
             }
 
             if (_search.First(candidates) >= 0)
@@ -332,7 +332,7 @@ public sealed class Shrinker(
 
     private SimPlan SomeOf(SimPlan plan)
     {
-        var keeps = _chance.Pick([500_000, 700_000, 850_000, 950_000]);
+        var keeps = _rng.Pick([500_000, 700_000, 850_000, 950_000]);
         return plan with
         {
             Faults = plan.Faults.Count > FaultsGoal ? Some(plan.Faults, keeps) : plan.Faults,
@@ -341,5 +341,5 @@ public sealed class Shrinker(
     }
 
     private T[] Some<T>(IReadOnlyList<T> all, int keepsPerMillion) =>
-        [.. all.Where(_ => _chance.Hits(keepsPerMillion))];
+        [.. all.Where(_ => _rng.Hits(keepsPerMillion))];
 }

@@ -13,7 +13,7 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
 
     private static readonly KeyPermission AllKeys = new(KeyAccess.ReadWrite, new byte[1], new byte[1]);
 
-    private readonly ChanceSource _chance = new(world.Chance, ChanceStream.Auth, changesQuotas ? 1u : 0u);
+    private readonly RandomSequence _rng = new(world.Rng, RandomStreamId.Auth, changesQuotas ? 1u : 0u);
 
     private readonly byte[][] _keys =
     [
@@ -27,7 +27,7 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
     public void ScheduleNext()
     {
         var perMinute = changesQuotas ? plan.Settings.QuotaChangesPerMinute : plan.Settings.AuthChangesPerMinute;
-        var at = world.Now + 1 + _chance.Exponential(60_000_000 / perMinute);
+        var at = world.Now + 1 + _rng.Exponential(60_000_000 / perMinute);
         if (at < plan.Settings.SafetyPhase)
         {
             world.At(at, Act);
@@ -46,7 +46,7 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
     private void Act()
     {
         ScheduleNext();
-        var node = _chance.Pick(nodes);
+        var node = _rng.Pick(nodes);
         if (node.PausedUntil > world.Now || node.Process is not { IsOpen: true } process
             || process.Kvorum.Status.ClusterVersion
                 < (changesQuotas ? ClusterVersion.Quotas : ClusterVersion.Authentication))
@@ -72,37 +72,37 @@ internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] n
     /// </summary>
     private SetQuota NextQuota()
     {
-        var key = _chance.Pick(_keys);
-        return new SetQuota(_chance.Below(4) == 0
-            ? new UserQuota(_chance.Pick(["", .. Users])) { LeasesMax = Limit(3), WorkMax = Limit(2_000) }
-            : new PrefixQuota(key.AsMemory(0, _chance.Below(key.Length + 1)))
+        var key = _rng.Pick(_keys);
+        return new SetQuota(_rng.Below(4) == 0
+            ? new UserQuota(_rng.Pick(["", .. Users])) { LeasesMax = Limit(3), WorkMax = Limit(2_000) }
+            : new PrefixQuota(key.AsMemory(0, _rng.Below(key.Length + 1)))
             {
-                BytesMax = Limit(_chance.Pick([40, 400, 4_000])),
+                BytesMax = Limit(_rng.Pick([40, 400, 4_000])),
                 KeysMax = Limit(8),
             });
 
-        long? Limit(int max) => _chance.Below(2) == 0 ? null : _chance.Below(max + 1);
+        long? Limit(int max) => _rng.Below(2) == 0 ? null : _rng.Below(max + 1);
     }
 
     private Command Next(AuthState auth)
     {
-        var user = _chance.Pick(Users);
-        var role = _chance.Pick(Users);
-        return _chance.Below(20) switch
+        var user = _rng.Pick(Users);
+        var role = _rng.Pick(Users);
+        return _rng.Below(20) switch
         {
             _ when !auth.IsEnabled => new AuthChange(AuthAction.Enable),
             0 => new AuthChange(AuthAction.Disable),
             1 => new AuthChange(AuthAction.RevokeRole) { User = user, Role = role },
             < 4 => new AuthChange(AuthAction.GrantRole) { User = user, Role = role },
-            < 6 => new TokenChange((TokenAction)_chance.Below(3), (uint)_chance.Below(4), world.Now, 2 * world.Now),
+            < 6 => new TokenChange((TokenAction)_rng.Below(3), (uint)_rng.Below(4), world.Now, 2 * world.Now),
             < 12 when auth.FindRole(role) is { Permissions: [_, ..] held } =>
-                new AuthChange(AuthAction.RevokePermission) { Role = role, Permission = _chance.Pick(held) },
+                new AuthChange(AuthAction.RevokePermission) { Role = role, Permission = _rng.Pick(held) },
             var draw => new AuthChange(AuthAction.GrantPermission)
             {
                 Role = role,
                 Permission = draw < 15
                     ? AllKeys
-                    : new((KeyAccess)(1 + _chance.Below(3)), _chance.Pick(_keys), draw < 17 ? [] : _chance.Pick(_keys)),
+                    : new((KeyAccess)(1 + _rng.Below(3)), _rng.Pick(_keys), draw < 17 ? [] : _rng.Pick(_keys)),
             },
         };
     }

@@ -8,10 +8,10 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class SimClient
 {
-    private const long PatienceMin = 2_000_000;
+    private const long TimeoutMin = 2_000_000;
 
     /// <summary>The shipped client's default timeout.</summary>
-    private const long LongPatienceMin = 10_000_000;
+    private const long LongTimeoutMin = 10_000_000;
 
     /// <summary>The link delay from which one attempt can outlast its share of a short timeout.</summary>
     private const int DistantDelayMin = 20_000;
@@ -25,7 +25,7 @@ internal sealed class SimClient
     private readonly SimHistory _history;
     private readonly SimNode[] _nodes;
     private readonly int _number;
-    private readonly ChanceSource _chance;
+    private readonly RandomSequence _rng;
     private readonly Queue<PlannedOperation> _queue = new();
     private readonly bool _keepsSession;
     private IReadOnlyList<int> _endpoints;
@@ -39,7 +39,7 @@ internal sealed class SimClient
     private ulong _sequence;
     private int _sessions;
     private long _invoked;
-    private int _place;
+    private int _historyIndex;
     private long _attempt;
     private long _newest = 1;
     private bool _isStopped;
@@ -53,9 +53,9 @@ internal sealed class SimClient
         _history = history;
         _nodes = nodes;
         _number = number;
-        _chance = new ChanceSource(world.Chance, ChanceStream.Workload, (ulong)number);
-        _keepsSession = _chance.Below(2) == 0;
-        _endpoints = [.. nodes.Where(node => node.IsInUse).Select(node => node.Place)];
+        _rng = new RandomSequence(world.Rng, RandomStreamId.Workload, (ulong)number);
+        _keepsSession = _rng.Below(2) == 0;
+        _endpoints = [.. nodes.Where(node => node.IsInUse).Select(node => node.NodeSlot)];
     }
 
     /// <summary>Whether no operation is in flight or queued.</summary>
@@ -108,11 +108,11 @@ internal sealed class SimClient
         _invoked = _world.Now;
         _asked = _endpoints;
         _mustSucceed = MustSucceed;
-        _place = _history.Begin();
+        _historyIndex = _history.Begin();
         _failover = new Failover(
-            _asked.Count, TimeSpan.FromMicroseconds(Patience), _chance.Below(_asked.Count));
+            _asked.Count, TimeSpan.FromMicroseconds(OperationTimeout), _rng.Below(_asked.Count));
         _stamp = Stamp(_current);
-        _history.Ledger.Sent(_place, _current.Steps, _stamp);
+        _history.Ledger.Sent(_historyIndex, _current.Steps, _stamp);
         _command = ClientCommands.IsQuery(_current) ? null : ClientCommands.CommandOf(_current, _stamp);
         _world.Trace(TraceKind.Invoked, 0, (ulong)_number, (ulong)_current.Number);
         Next();
@@ -122,9 +122,9 @@ internal sealed class SimClient
     /// The current operation's timeout. An operation that must succeed gets a minimum timeout, because it may depend on
     /// a slow sync on any node of a bare majority.
     /// </summary>
-    private long Patience => !_mustSucceed
+    private long OperationTimeout => !_mustSucceed
         ? _settings.RequestTimeout
-        : Math.Max(_settings.RequestTimeout, MayTakeLong ? LongPatienceMin : PatienceMin);
+        : Math.Max(_settings.RequestTimeout, MayTakeLong ? LongTimeoutMin : TimeoutMin);
 
     /// <summary>
     /// Whether a healthy cluster may respond slowly, because links are slow or because a write above the quota waits
@@ -193,29 +193,29 @@ internal sealed class SimClient
     }
 
     /// <summary>Sends a node's response to the client over the simulated network.</summary>
-    private void Reply(int endpoint, long attempt, SimAnswer answer)
+    private void Reply(int endpoint, long attempt, SimResponse response)
     {
         if (_network.ClientDelay(endpoint) is { } delay)
         {
-            _world.At(_world.Now + delay, () => Hear(endpoint, attempt, answer));
+            _world.At(_world.Now + delay, () => OnResponse(endpoint, attempt, response));
         }
     }
 
-    private void Hear(int endpoint, long attempt, SimAnswer answer)
+    private void OnResponse(int endpoint, long attempt, SimResponse response)
     {
         if (attempt != _attempt || _current is not { } operation || _failover is not { } failover)
         {
             return;
         }
 
-        _world.Trace(TraceKind.Answer, endpoint, (ulong)_number, (ulong)answer.Outcome);
-        if (answer.Outcome is AttemptOutcome.Answered)
+        _world.Trace(TraceKind.Answer, endpoint, (ulong)_number, (ulong)response.Outcome);
+        if (response.Outcome is AttemptOutcome.Answered)
         {
-            Finish(operation, failover, answer);
+            Finish(operation, failover, response);
             return;
         }
 
-        failover.Ended(answer.Outcome, ClientCommands.IsWrite(operation));
+        failover.Ended(response.Outcome, ClientCommands.IsWrite(operation));
         GoOn(operation, failover);
     }
 
@@ -249,15 +249,15 @@ internal sealed class SimClient
         }
     }
 
-    private void Finish(PlannedOperation operation, Failover failover, in SimAnswer answer)
+    private void Finish(PlannedOperation operation, Failover failover, in SimResponse response)
     {
-        if (_history.Rules?.Wrong(operation, _invoked, answer) is { } wrong)
+        if (_history.Rules?.FindViolation(operation, _invoked, response) is { } problem)
         {
-            _history.Violate(wrong.Rule, wrong.Text);
+            _history.Violate(problem.Rule, problem.Text);
         }
 
-        _newest = Math.Max(_newest, answer.Range?.Revision ?? answer.Command?.Revision ?? 0);
-        if (answer.Range is { } range)
+        _newest = Math.Max(_newest, response.Range?.Revision ?? response.Command?.Revision ?? 0);
+        if (response.Range is { } range)
         {
             if (ClientCommands.Outside(operation, range) is { } outside)
             {
@@ -269,7 +269,7 @@ internal sealed class SimClient
         }
 
         // A renewal that is acknowledged before it is applied has no revision of its own.
-        if (answer.Command is not { } result || (result.Status is CommandStatus.Ok
+        if (response.Command is not { } result || (result.Status is CommandStatus.Ok
             && operation is { HasSession: false, Steps: [{ Kind: StepKind.KeepAlive }] }))
         {
             End(OperationOutcome.Done, default, operation.Steps, true);
@@ -321,7 +321,7 @@ internal sealed class SimClient
         }
 
         _stamp = Stamp(operation);
-        _history.Ledger.Sent(_place, operation.Steps, _stamp);
+        _history.Ledger.Sent(_historyIndex, operation.Steps, _stamp);
         _command = ClientCommands.CommandOf(operation, _stamp);
         Next();
     }
@@ -345,7 +345,7 @@ internal sealed class SimClient
         }
 
         var ended = new Operation(
-            _place, _number, _invoked, outcome is OperationOutcome.Unknown ? long.MaxValue : _world.Now, outcome,
+            _historyIndex, _number, _invoked, outcome is OperationOutcome.Unknown ? long.MaxValue : _world.Now, outcome,
             revision, ClientCommands.IsWrite(operation), operation.IsLocal, hasSucceeded, steps);
         _world.Trace(TraceKind.Returned, 0, (ulong)_number, (ulong)outcome, (ulong)revision);
         _history.End(ended);
@@ -372,13 +372,13 @@ internal sealed class SimClient
 
             if (node.Process is not { IsOpen: true } process)
             {
-                client.Reply(node.Place, attempt, new SimAnswer(AttemptOutcome.NoEffect, null, null));
+                client.Reply(node.NodeSlot, attempt, new SimResponse(AttemptOutcome.NoEffect, null, null));
                 return;
             }
 
             var first = operation.Steps[0];
             var lease = first.Kind is StepKind.TimeToLive ? ClientCommands.LeaseOf(first) : 0;
-            new SimRequest(process, answer => client.Reply(node.Place, attempt, answer))
+            new SimRequest(process, response => client.Reply(node.NodeSlot, attempt, response))
                 .Begin(command, query, lease, operation.IsLocal, limit);
             process.AfterWork();
         }
@@ -392,7 +392,7 @@ internal sealed class SimHistory(
     public EffectLedger Ledger => ledger;
 
     /// <summary>Additional checks of responses; null in runs without leases, compactions or historical reads.</summary>
-    public AnswerRules? Rules { get; init; }
+    public ResponseInvariants? Rules { get; init; }
 
     private readonly List<Operation?> _operations = [];
 
@@ -409,7 +409,7 @@ internal sealed class SimHistory(
         _operations[operation.Number] = operation;
         foreach (var observer in observers)
         {
-            observer.Answered(operation);
+            observer.OperationEnded(operation);
         }
     }
 

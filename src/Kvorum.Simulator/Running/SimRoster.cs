@@ -7,7 +7,7 @@ namespace Kvorum.Simulator;
 internal sealed class SimRoster(SimSettings settings) : WorldObserver
 {
     private readonly (LogIndex Index, Membership Membership)[] _seen =
-        new (LogIndex, Membership)[SimSettings.PlacesMax + 1];
+        new (LogIndex, Membership)[SimSettings.NodeSlotsMax + 1];
 
     /// <summary>The newest membership that any node knows to be committed.</summary>
     public Membership Committed { get; private set; } =
@@ -18,19 +18,19 @@ internal sealed class SimRoster(SimSettings settings) : WorldObserver
     /// <summary>Whether the membership is not joint, and no member's log holds an uncommitted change.</summary>
     public bool IsSettled => !Committed.IsJoint && Undecided().Count == 0;
 
-    public bool IsMember(SimNode node) => Committed.Contains(new NodeId((ulong)node.Place));
+    public bool IsMember(SimNode node) => Committed.Contains(new NodeId((ulong)node.NodeSlot));
 
-    public bool IsVoter(SimNode node) => Committed.IsVoter(new NodeId((ulong)node.Place));
+    public bool IsVoter(SimNode node) => Committed.IsVoter(new NodeId((ulong)node.NodeSlot));
 
     /// <summary>Whether the node is a voter, or a learner that will be promoted automatically.</summary>
     public bool Counts(SimNode node) =>
-        IsVoter(node) || Committed.Find(new NodeId((ulong)node.Place)) is { JoinsByItself: true };
+        IsVoter(node) || Committed.Find(new NodeId((ulong)node.NodeSlot)) is { JoinsByItself: true };
 
-    public bool WasRemoved(SimNode node) => Committed.WasRemoved(new NodeId((ulong)node.Place));
+    public bool WasRemoved(SimNode node) => Committed.WasRemoved(new NodeId((ulong)node.NodeSlot));
 
     /// <summary>The node's peer addresses in the committed membership and in newer uncommitted ones.</summary>
     public IEnumerable<string> AddressesOf(SimNode node) =>
-        Undecided().Prepend(Committed).Select(known => known.Find(new NodeId((ulong)node.Place))?.PeerUrl ?? "");
+        Undecided().Prepend(Committed).Select(known => known.Find(new NodeId((ulong)node.NodeSlot))?.PeerUrl ?? "");
 
     /// <summary>Memberships of members' logs that are newer than the committed one.</summary>
     public IReadOnlyList<Membership> Undecided()

@@ -7,12 +7,12 @@ internal sealed partial class SimRun
     {
         if (_settings.QuotaBytes > 0)
         {
-            _observers.Add(new SpaceRules(_marks));
+            _observers.Add(new SpaceInvariants(_coverage));
         }
 
         if (_settings.QuotaChangesPerMinute > 0)
         {
-            _observers.Add(new QuotaRules(_marks));
+            _observers.Add(new QuotaInvariants(_coverage));
         }
     }
 
@@ -29,13 +29,13 @@ internal sealed partial class SimRun
         if (_violation is null && !_isCut && _settings.QuotaBytes > 0)
         {
             RunUntil(_world.Now + (4 * SettleTime), () => Wrong() is null && AreReplicasEqual());
-            if (Wrong() is { } wrong)
+            if (Wrong() is { } problem)
             {
-                Violate("S1", wrong);
+                Violate("S1", problem);
             }
         }
 
-        string? Wrong() => SpaceRules.Check(
+        string? Wrong() => SpaceInvariants.Check(
             [.. _nodes.Where(_roster.IsMember).Select(node => node.Process?.Kvorum.Status).OfType<Node.NodeStatus>()]);
     }
 }

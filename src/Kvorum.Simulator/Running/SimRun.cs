@@ -14,8 +14,8 @@ internal sealed partial class SimRun
     private readonly SimHistory _history;
     private readonly FaultDriver _faults;
     private readonly List<WorldObserver> _observers;
-    private readonly ChanceSource _chance;
-    private readonly Marks _marks;
+    private readonly RandomSequence _rng;
+    private readonly CoverageCounters _coverage;
     private readonly SimRoster _roster;
     private readonly EffectLedger _ledger;
     private readonly LeaseLedger _leases;
@@ -33,21 +33,21 @@ internal sealed partial class SimRun
         _end = end;
         _settings = plan.Settings;
         _world = new SimWorld(plan.Seed, trace);
-        _chance = new ChanceSource(_world.Chance, ChanceStream.Phase, 0);
-        _marks = new Marks(_settings);
+        _rng = new RandomSequence(_world.Rng, RandomStreamId.Phase, 0);
+        _coverage = new CoverageCounters(_settings);
         _roster = new SimRoster(_settings);
-        var atlas = new FaultAtlas(_roster);
+        var faultBudget = new FaultBudget(_roster);
         _ledger = new EffectLedger();
-        _leases = new LeaseLedger(plan, _marks);
-        var changes = new ChangeLedger(_leases, _marks);
+        _leases = new LeaseLedger(plan, _coverage);
+        var changes = new ChangeLedger(_leases, _coverage);
         var asksMore = Asks(plan, kind => kind > StepKind.CompareValue);
-        var upgrades = new UpgradeRules(_settings, _roster, _marks);
-        var auth = _settings.AuthChangesPerMinute > 0 ? new AuthRules(_roster, _marks) : null;
-        var restarts = new RestartRules(_roster, _marks);
+        var upgrades = new UpgradeInvariants(_settings, _roster, _coverage);
+        var auth = _settings.AuthChangesPerMinute > 0 ? new AuthInvariants(_roster, _coverage) : null;
+        var restarts = new RestartInvariants(_roster, _coverage);
         _observers =
         [
-            _marks, new Rules(_settings), _roster, atlas, _ledger, new LearnerPromotion(_settings), upgrades, restarts,
-            .. auth is null ? observers : [auth, .. observers],
+            _coverage, new InvariantChecker(_settings), _roster, faultBudget, _ledger, new LearnerPromotion(_settings),
+            upgrades, restarts, .. auth is null ? observers : [auth, .. observers],
         ];
         if (_settings.Watchers > 0 || asksMore)
         {
@@ -60,10 +60,10 @@ internal sealed partial class SimRun
         if (Asks(plan, kind => kind is StepKind.Grant)
             && plan.Faults.All(fault => fault.Kind is not (FaultKind.DiskFull or FaultKind.NoSpace)))
         {
-            _observers.Add(new LeaseEnds(_settings));
+            _observers.Add(new LeaseExpiryInvariant(_settings));
         }
 
-        var around = new SimSurroundings(_world, _settings, _observers, Violate, PlacesOf(plan));
+        var around = new SimEnvironment(_world, _settings, _observers, Violate, NodeSlotsOf(plan));
         _network = around.Network;
         _nodes = around.Nodes;
         upgrades.Nodes = _nodes;
@@ -71,7 +71,7 @@ internal sealed partial class SimRun
         auth?.Nodes = _nodes;
         _history = new SimHistory(_observers, _ledger, Violate)
         {
-            Rules = asksMore ? new AnswerRules(changes, _leases, _marks) : null,
+            Rules = asksMore ? new ResponseInvariants(changes, _leases, _coverage) : null,
         };
         _clients =
         [
@@ -81,9 +81,9 @@ internal sealed partial class SimRun
         _watchers =
         [
             .. Enumerable.Range(1, _settings.Watchers)
-                .Select(watcher => new SimWatcher(_world, _network, _nodes, changes, _marks, Violate, watcher)),
+                .Select(watcher => new SimWatcher(_world, _network, _nodes, changes, _coverage, Violate, watcher)),
         ];
-        _faults = new FaultDriver(_world, _settings, _network, _nodes, _observers, atlas, _roster, _marks);
+        _faults = new FaultDriver(_world, _settings, _network, _nodes, _observers, faultBudget, _roster, _coverage);
     }
 
     /// <summary>The time that healthy nodes are given to elect a leader and become stable.</summary>
@@ -130,7 +130,7 @@ internal sealed partial class SimRun
             FullRestart();
             EndLeases();
             CheckSpace();
-            TellWatchers();
+            CheckWatchers();
             Begin(SimPhase.Ended);
         }
 
@@ -145,7 +145,7 @@ internal sealed partial class SimRun
     {
         _faults.HealAll();
         RunUntil(_world.Now + SettleTime, () => false);
-        if (SafeHalt.GoesOn(_nodes))
+        if (SafeHalt.HasIntactMajority(_nodes))
         {
             return;
         }
@@ -164,7 +164,7 @@ internal sealed partial class SimRun
         RunUntil(_world.Now + SettleTime, () => false);
         CheckHalt("after the loss and a restart of all nodes");
         _isSafeHalt = true;
-        _world.Say($"safe halt: {SafeHalt.Tell(_nodes)}");
+        _world.TraceText($"safe halt: {SafeHalt.Describe(_nodes)}");
     }
 
     private void CheckHalt(string when)
@@ -179,8 +179,8 @@ internal sealed partial class SimRun
         plan.Operations.Any(operation => operation.Steps.Any(step => isAsked(step.Kind)));
 
     /// <summary>The number of node slots: one for each initial node and each node that the plan may add.</summary>
-    private static int PlacesOf(SimPlan plan) => Math.Min(
-        SimSettings.PlacesMax,
+    private static int NodeSlotsOf(SimPlan plan) => Math.Min(
+        SimSettings.NodeSlotsMax,
         plan.Settings.Voters + plan.Settings.Learners
         + plan.Faults.Count(fault => fault.Kind is FaultKind.AddMember or FaultKind.ReplaceMember));
 
@@ -189,18 +189,18 @@ internal sealed partial class SimRun
     /// </summary>
     private bool LetClientsKnowAll()
     {
-        var places = _nodes.Where(node => node.IsInUse).Select(node => node.Place).ToArray();
-        if (!_known.SequenceEqual(places))
+        var slots = _nodes.Where(node => node.IsInUse).Select(node => node.NodeSlot).ToArray();
+        if (!_known.SequenceEqual(slots))
         {
-            _known = places;
+            _known = slots;
             foreach (var client in _clients)
             {
-                client.Use(places);
+                client.Use(slots);
             }
 
             foreach (var watcher in _watchers)
             {
-                watcher.Use(places);
+                watcher.Use(slots);
             }
         }
 
@@ -236,7 +236,7 @@ internal sealed partial class SimRun
     private void Liveness()
     {
         Begin(SimPhase.Liveness);
-        var quorum = _faults.HealQuorum(_chance);
+        var quorum = _faults.HealQuorum(_rng);
         foreach (var client in _clients)
         {
             client.Use(quorum);
@@ -254,7 +254,7 @@ internal sealed partial class SimRun
         var limit = _settings.LivenessPhase;
         PlanProbes(_world.Now, quorum.Count);
         RunUntil(_world.Now + limit, AreClientsIdle);
-        CheckAnswers("a healthy majority");
+        CheckResponses("a healthy majority");
     }
 
     /// <summary>Runs the convergence phase: heals all nodes, whose replicas must then reach the same state.</summary>
@@ -275,7 +275,7 @@ internal sealed partial class SimRun
         if (_violation is null && _settings is not { LeaderPriorities: 0, SlowMember: 0 })
         {
             var settling = new LeaderSettling(_settings, _nodes, _roster, _world.Now);
-            var slow = Array.Find(_nodes, node => node.Place == _settings.SlowMember && _settings.SlowPart != 0);
+            var slow = Array.Find(_nodes, node => node.NodeSlot == _settings.SlowMember && _settings.SlowPart != 0);
             slow?.Speed.IsSlowMember = true;
             RunUntil(settling.Deadline, () => settling.Follow(_world.Now));
             slow?.Speed.IsSlowMember = false;
@@ -311,7 +311,7 @@ internal sealed partial class SimRun
         CheckEqual("after all nodes lost power");
         ReadEverything();
         RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
-        CheckAnswers("after all nodes lost power");
+        CheckResponses("after all nodes lost power");
         ReadOnEveryMember();
     }
 
@@ -329,9 +329,9 @@ internal sealed partial class SimRun
                 return;
             }
 
-            client.Use([node.Place]);
+            client.Use([node.NodeSlot]);
             client.Arrive(new PlannedOperation(
-                -900 - node.Place, 1, _world.Now, [new Step(StepKind.Read, "probe1", null, null)], false, false));
+                -900 - node.NodeSlot, 1, _world.Now, [new Step(StepKind.Read, "probe1", null, null)], false, false));
             RunUntil(_world.Now + _settings.LivenessPhase, AreClientsIdle);
             if (!_roster.IsMember(node))
             {
@@ -341,7 +341,7 @@ internal sealed partial class SimRun
             }
             else if (client.Failed is not null || !client.IsIdle)
             {
-                Violate("V4", $"Node {node.Place} serves no linearizable read in a healthy cluster: {States()}.");
+                Violate("V4", $"Node {node.NodeSlot} serves no linearizable read in a healthy cluster: {States()}.");
             }
         }
     }
@@ -365,14 +365,15 @@ internal sealed partial class SimRun
     }
 
     /// <summary>Checks that every watcher eventually receives all of its events.</summary>
-    private void TellWatchers()
+    private void CheckWatchers()
     {
         if (_violation is not null || _isCut)
         {
             return;
         }
 
-        int[] members = [.. _nodes.Where(node => node.IsRunning && _roster.IsMember(node)).Select(node => node.Place)];
+        int[] members =
+            [.. _nodes.Where(node => node.IsRunning && _roster.IsMember(node)).Select(node => node.NodeSlot)];
         foreach (var watcher in _watchers)
         {
             watcher.Use(members);
@@ -456,7 +457,7 @@ internal sealed partial class SimRun
         return first?.Raft?.Leader is not null && !_roster.Committed.IsJoint;
     }
 
-    private void CheckAnswers(string when)
+    private void CheckResponses(string when)
     {
         foreach (var client in _clients)
         {
@@ -489,7 +490,7 @@ internal sealed partial class SimRun
     {
         var members = _nodes.Where(_roster.IsMember).ToArray();
         bool IsMissed(SimNode other, SimTransport transport) =>
-            other.Process?.Transport != transport && !other.IsAt(transport.AddressOf(other.Place));
+            other.Process?.Transport != transport && !other.IsAt(transport.AddressOf(other.NodeSlot));
 
         foreach (var node in members)
         {
@@ -498,8 +499,8 @@ internal sealed partial class SimRun
             {
                 Violate(
                     "V3",
-                    $"Node {node.Place} has a stale address for node {moved.Place}, "
-                    + $"'{transport.AddressOf(moved.Place)}': the membership lists "
+                    $"Node {node.NodeSlot} has a stale address for node {moved.NodeSlot}, "
+                    + $"'{transport.AddressOf(moved.NodeSlot)}': the membership lists "
                     + $"'{string.Join("', '", _roster.AddressesOf(moved))}'.");
             }
         }
@@ -508,10 +509,10 @@ internal sealed partial class SimRun
     private string States()
     {
         var states = _nodes.Where(_roster.IsMember).Select(node => node.Process is { Raft: { } raft } process
-            ? $"{node.Place}: {raft.Role}{(raft.MayVote ? "" : " without a vote")} term {raft.Term} "
+            ? $"{node.NodeSlot}: {raft.Role}{(raft.MayVote ? "" : " without a vote")} term {raft.Term} "
                 + $"last {raft.LastEntry} applied {process.State.Index} hash {process.State.Hash:x} "
                 + $"members {raft.Membership}"
-            : $"{node.Place}: {node.Refusal ?? "down"}");
+            : $"{node.NodeSlot}: {node.Refusal ?? "down"}");
         return $"{string.Join("; ", states)}; members {_roster.Committed}";
     }
 
@@ -553,7 +554,8 @@ internal sealed partial class SimRun
 
         foreach (var client in _clients)
         {
-            client.Use([.. _nodes.Where(node => node.IsRunning && _roster.IsMember(node)).Select(node => node.Place)]);
+            client.Use(
+                [.. _nodes.Where(node => node.IsRunning && _roster.IsMember(node)).Select(node => node.NodeSlot)]);
         }
     }
 
@@ -562,7 +564,7 @@ internal sealed partial class SimRun
         if (_violation is null && !_isCut)
         {
             _violation = new Violation(rule, explanation, _world.Now);
-            _world.Say($"VIOLATION of {rule}: {explanation}");
+            _world.TraceText($"VIOLATION of {rule}: {explanation}");
         }
     }
 
@@ -577,19 +579,19 @@ internal sealed partial class SimRun
         var verdicts = new List<Verdict>();
         if (_violation is null && !_isCut)
         {
-            history = JudgedHistory.WithEnds(_ledger.Settle(history), _leases.Ends);
+            history = CheckableHistory.WithEnds(_ledger.Settle(history), _leases.Ends);
         }
 
         if (_violation is null && !_isCut)
         {
-            var judged = JudgedHistory.Of(history);
-            foreach (var judge in Bench.Judges)
+            var judged = CheckableHistory.Of(history);
+            foreach (var checker in HistoryCheckers.All)
             {
-                var verdict = judge.Judge(judged);
+                var verdict = checker.Check(judged);
                 verdicts.Add(verdict);
                 if (verdict.Kind is not VerdictKind.Valid)
                 {
-                    Violate(verdict.Judge, $"{verdict.Anomaly}: {verdict.Explanation}");
+                    Violate(verdict.Checker, $"{verdict.Anomaly}: {verdict.Explanation}");
                 }
             }
         }
@@ -604,7 +606,7 @@ internal sealed partial class SimRun
             SimulatedTime = _world.Now,
             Events = _world.Events,
             Injected = _world.Injected.ToDictionary(),
-            Marks = _marks.ToDictionary(),
+            CoverageCounts = _coverage.ToDictionary(),
             IsSafeHalt = _isSafeHalt && _violation is null && !_isCut,
         };
     }

@@ -20,9 +20,9 @@ internal sealed class SimWatcher
     private readonly SimNetwork _network;
     private readonly SimNode[] _nodes;
     private readonly ChangeLedger _ledger;
-    private readonly Marks _marks;
+    private readonly CoverageCounters _coverage;
     private readonly Action<string, string> _violate;
-    private readonly ChanceSource _chance;
+    private readonly RandomSequence _rng;
     private readonly int _number;
     private readonly string _key;
     private readonly bool _isPrefix;
@@ -33,27 +33,27 @@ internal sealed class SimWatcher
     private Watcher? _watcher;
     private SimProcess? _process;
     private long _connection;
-    private long _heardAt;
+    private long _lastDeliveryAt;
     private long _next;
-    private int _place;
+    private int _nextChange;
     private bool _isCalm;
 
     public SimWatcher(
-        SimWorld world, SimNetwork network, SimNode[] nodes, ChangeLedger ledger, Marks marks,
+        SimWorld world, SimNetwork network, SimNode[] nodes, ChangeLedger ledger, CoverageCounters coverage,
         Action<string, string> violate, int number)
     {
         _world = world;
         _network = network;
         _nodes = nodes;
         _ledger = ledger;
-        _marks = marks;
+        _coverage = coverage;
         _violate = violate;
         _number = number;
-        _chance = new ChanceSource(world.Chance, ChanceStream.Watch, (ulong)number);
-        _isPrefix = _chance.Below(3) != 0;
-        _key = _isPrefix ? "k" : $"k{_chance.Below(2)}.0";
-        _isSlow = _chance.Below(3) == 0;
-        var filter = _chance.Below(8);
+        _rng = new RandomSequence(world.Rng, RandomStreamId.Watch, (ulong)number);
+        _isPrefix = _rng.Below(3) != 0;
+        _key = _isPrefix ? "k" : $"k{_rng.Below(2)}.0";
+        _isSlow = _rng.Below(3) == 0;
+        var filter = _rng.Below(8);
         _skipsPuts = filter == 1;
         _skipsDeletes = filter == 2;
     }
@@ -64,7 +64,7 @@ internal sealed class SimWatcher
         get
         {
             SkipUnwanted();
-            return _next > 0 && _place == _ledger.Written.Count;
+            return _next > 0 && _nextChange == _ledger.Written.Count;
         }
     }
 
@@ -75,7 +75,7 @@ internal sealed class SimWatcher
         _endpoints = places;
         if (isFirst)
         {
-            _world.At(_world.Now + _chance.Below(2_000_000), Connect);
+            _world.At(_world.Now + _rng.Below(2_000_000), Connect);
         }
     }
 
@@ -90,11 +90,11 @@ internal sealed class SimWatcher
     private void Connect()
     {
         var connection = ++_connection;
-        var place = _chance.Pick(_endpoints);
+        var place = _rng.Pick(_endpoints);
         if (_network.ClientDelay(place) is { } delay)
         {
             _world.At(_world.Now + delay, new Arrival(this, _nodes[place - 1], connection));
-            var lasts = Math.Min(ConnectionMax, ConnectionMin + _chance.Exponential(ConnectionMean));
+            var lasts = Math.Min(ConnectionMax, ConnectionMin + _rng.Exponential(ConnectionMean));
             if (!_isCalm)
             {
                 _world.At(_world.Now + delay + lasts, () => End(connection));
@@ -138,17 +138,17 @@ internal sealed class SimWatcher
         ReadOnlyMemory<byte> key = Encoding.UTF8.GetBytes(_key);
         ReadOnlyMemory<byte> end = _isPrefix ? "l"u8.ToArray() : default;
         var options = new WatchOptions(key, end, _next) { SkipsPuts = _skipsPuts, SkipsDeletes = _skipsDeletes };
-        _marks.ReachIf(_next > 0, "watch.resumed");
-        _marks.ReachIf(_next > process.Kvorum.Revision + 1, "watch.of.the.future");
+        _coverage.ReachIf(_next > 0, "watch.resumed");
+        _coverage.ReachIf(_next > process.Kvorum.Revision + 1, "watch.of.the.future");
         _process = process;
-        _heardAt = 0;
+        _lastDeliveryAt = 0;
         _watcher = process.Kvorum.Watch(options, _ => ServeSoon(process, connection));
         process.AfterWork();
     }
 
     private void ServeSoon(SimProcess process, long connection)
     {
-        var pause = 1 + _chance.Below(100) + (_isSlow && !_isCalm ? _chance.Exponential(SlowMean) : 0);
+        var pause = 1 + _rng.Below(100) + (_isSlow && !_isCalm ? _rng.Exponential(SlowMean) : 0);
         _world.At(_world.Now + pause, new Service(process, this, connection));
     }
 
@@ -169,18 +169,18 @@ internal sealed class SimWatcher
             before[i] = row is null ? null : Encoding.UTF8.GetString(row.Value);
         }
 
-        if (_network.ClientDelay(process.Place) is not { } delay)
+        if (_network.ClientDelay(process.NodeSlot) is not { } delay)
         {
             End(connection);
             return;
         }
 
-        _heardAt = Math.Max(_heardAt + 1, _world.Now + delay); // A stream delivers in order.
+        _lastDeliveryAt = Math.Max(_lastDeliveryAt + 1, _world.Now + delay); // A stream delivers in order.
         var made = watcher.MadeAtRevision;
-        _world.At(_heardAt, () => Hear(connection, made, events, before, progress));
+        _world.At(_lastDeliveryAt, () => OnResponse(connection, made, events, before, progress));
     }
 
-    private void Hear(long connection, long made, List<KeyEvent> events, string?[] before, WatchProgress progress)
+    private void OnResponse(long connection, long made, List<KeyEvent> events, string?[] before, WatchProgress progress)
     {
         if (connection != _connection || progress == default)
         {
@@ -192,19 +192,19 @@ internal sealed class SimWatcher
             SkipTo(made + 1);
         }
 
-        _marks.ReachIf(events.Count > 0, "watch.told");
-        _marks.ReachIf(!progress.IsCurrent, "watch.read.from.history");
+        _coverage.ReachIf(events.Count > 0, "watch.told");
+        _coverage.ReachIf(!progress.IsCurrent, "watch.read.from.history");
         if (progress.CompactedRevision > 0)
         {
-            GoOnAfter(progress.CompactedRevision, connection);
+            ResumeAfter(progress.CompactedRevision, connection);
             return;
         }
 
         for (var i = 0; i < events.Count; i++)
         {
-            if (Wrong(events[i], before[i]) is { } wrong)
+            if (FindViolation(events[i], before[i]) is { } problem)
             {
-                _violate(wrong.Rule, $"{this}, on its connection {connection}: {wrong.Text}");
+                _violate(problem.Rule, $"{this}, on its connection {connection}: {problem.Text}");
                 return;
             }
         }
@@ -213,9 +213,9 @@ internal sealed class SimWatcher
     }
 
     /// <summary>Checks a "compacted" response, and resumes at the compacted revision on a new connection.</summary>
-    private void GoOnAfter(long compacted, long connection)
+    private void ResumeAfter(long compacted, long connection)
     {
-        _marks.ReachIf(true, "watch.compacted");
+        _coverage.ReachIf(true, "watch.compacted");
         if (compacted <= _next || !_ledger.IsCompacted(compacted))
         {
             _violate(
@@ -231,54 +231,54 @@ internal sealed class SimWatcher
     private void SkipTo(long revision)
     {
         _next = revision;
-        while (_place < _ledger.Written.Count && _ledger.Written[_place].Revision < _next)
+        while (_nextChange < _ledger.Written.Count && _ledger.Written[_nextChange].Revision < _next)
         {
-            _place++;
+            _nextChange++;
         }
     }
 
     /// <summary>Checks that an event is the next expected change. Returns the violation, or null.</summary>
-    private (string Rule, string Text)? Wrong(KeyEvent told, string? before)
+    private (string Rule, string Text)? FindViolation(KeyEvent received, string? before)
     {
         SkipUnwanted();
-        var key = Encoding.UTF8.GetString(told.Row.Key);
-        var value = told.IsDelete ? null : Encoding.UTF8.GetString(told.Row.Value);
-        var said = $"received {key} = {value ?? "nothing"} at revision {told.Revision}";
-        if (!Concerns(key) || (told.IsDelete ? _skipsDeletes : _skipsPuts))
+        var key = Encoding.UTF8.GetString(received.Row.Key);
+        var value = received.IsDelete ? null : Encoding.UTF8.GetString(received.Row.Value);
+        var said = $"received {key} = {value ?? "nothing"} at revision {received.Revision}";
+        if (!Concerns(key) || (received.IsDelete ? _skipsDeletes : _skipsPuts))
         {
             return ("W1", $"{said}, which it did not ask for.");
         }
 
-        if (told.Revision < _next)
+        if (received.Revision < _next)
         {
             return ("W3", $"{said}, after receiving everything below {_next}.");
         }
 
-        if (_place == _ledger.Written.Count)
+        if (_nextChange == _ledger.Written.Count)
         {
             return ("W7", $"{said}, which nobody wrote.");
         }
 
-        var expected = _ledger.Written[_place];
-        if (told.Revision != expected.Revision || key != expected.Key || value != expected.Value)
+        var expected = _ledger.Written[_nextChange];
+        if (received.Revision != expected.Revision || key != expected.Key || value != expected.Value)
         {
-            var rule = told.Revision > expected.Revision ? "W7" : "W2";
+            var rule = received.Revision > expected.Revision ? "W7" : "W2";
             return (rule, $"{said}; the next change is {expected}.");
         }
 
-        var isCreated = !told.IsDelete && told.Row.CreateRevision == told.Row.ModRevision;
+        var isCreated = !received.IsDelete && received.Row.CreateRevision == received.Row.ModRevision;
         if (isCreated != expected.IsCreated)
         {
             return ("W8", $"{said}, created: {isCreated}; expected {expected}.");
         }
 
         // The previous value may be missing once the event's revision has been compacted.
-        if (before != expected.Before && (before is not null || told.Revision > _ledger.Compacted))
+        if (before != expected.Before && (before is not null || received.Revision > _ledger.Compacted))
         {
             return ("W9", $"{said}, previous value {before ?? "nothing"}; expected {expected}.");
         }
 
-        _place++;
+        _nextChange++;
         return null;
     }
 
@@ -288,7 +288,7 @@ internal sealed class SimWatcher
     private void Follow(long last, long progress)
     {
         SkipUnwanted();
-        var missing = _place < _ledger.Written.Count ? _ledger.Written[_place] : default;
+        var missing = _nextChange < _ledger.Written.Count ? _ledger.Written[_nextChange] : default;
         if (last > 0 && missing.Revision == last)
         {
             _violate("W4", $"{this} received only part of revision {last}; {missing} is missing.");
@@ -305,9 +305,9 @@ internal sealed class SimWatcher
 
     private void SkipUnwanted()
     {
-        while (_place < _ledger.Written.Count && !IsWanted(_ledger.Written[_place]))
+        while (_nextChange < _ledger.Written.Count && !IsWanted(_ledger.Written[_nextChange]))
         {
-            _place++;
+            _nextChange++;
         }
     }
 

@@ -5,7 +5,7 @@ namespace Kvorum.Simulator;
 /// <summary>Operators who upgrade nodes, roll them back and finalize, without coordinating.</summary>
 internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver driver)
 {
-    public void Strike(Fault fault)
+    public void Inject(Fault fault)
     {
         var first = fault.Nodes[0] - 1;
         SimNode[] inUse = [.. nodes.Skip(first).Concat(nodes.Take(first)).Where(node => node.IsInUse)];

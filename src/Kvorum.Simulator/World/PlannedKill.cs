@@ -11,12 +11,12 @@ internal sealed class PlannedKill(string directory, int syncsBefore, int recover
     /// <summary>The power fails at this disk operation of the next process.</summary>
     public int RecoveryOperations => recoveryOperations;
 
-    public bool HasStruck => _syncs > syncsBefore;
+    public bool HasTriggered => _syncs > syncsBefore;
 
     /// <summary>Counts a sync that is about to begin. Returns true if the process must be killed instead.</summary>
     public bool StrikesAtSync(string path)
     {
         _syncs += Path.GetFileName(path) == directory || _syncs > 0 ? 1 : 0;
-        return HasStruck;
+        return HasTriggered;
     }
 }

@@ -11,7 +11,7 @@ internal sealed class SimDisk(SimWorld world, int place)
     private SortedList<string, SimFile> _names = new(StringComparer.Ordinal);
     private SortedList<string, SimFile> _durableNames = new(StringComparer.Ordinal);
 
-    public ChanceSource Chance { get; } = new(world.Chance, ChanceStream.Disk, (ulong)place);
+    public RandomSequence Rng { get; } = new(world.Rng, RandomStreamId.Disk, (ulong)place);
 
     /// <summary>The visible files, sorted by path.</summary>
     public SortedList<string, SimFile> Names => _names;
@@ -20,7 +20,7 @@ internal sealed class SimDisk(SimWorld world, int place)
     public long Quota { get; set; } = long.MaxValue;
 
     /// <summary>The end time and probability of injected ENOSPC errors on calls that write.</summary>
-    public (long Until, int PerMillion, ChanceSource Chance)? NoSpace { get; set; }
+    public (long Until, int PerMillion, RandomSequence Chance)? NoSpace { get; set; }
 
     /// <summary>Whether a read has ever failed, which a node may correctly treat as corruption.</summary>
     public bool HasReadFailed { get; set; }
@@ -98,13 +98,13 @@ internal sealed class SimDisk(SimWorld world, int place)
     public void LosePower(CrashKeeps keeps)
     {
         EndProcess();
-        var style = CrashStyle.Draw(keeps, Chance);
+        var style = CrashStyle.Draw(keeps, Rng);
         var isTorn = _pendingNames.Count > 0;
         var kept = style.Keeps switch
         {
             CrashKeeps.Nothing => 0,
             CrashKeeps.Everything => _pendingNames.Count,
-            _ => Chance.Below(_pendingNames.Count + 1), // Journaling keeps directory changes in order.
+            _ => Rng.Below(_pendingNames.Count + 1), // Journaling keeps directory changes in order.
         };
         for (var i = 0; i < kept; i++)
         {
@@ -115,8 +115,8 @@ internal sealed class SimDisk(SimWorld world, int place)
         _names = new SortedList<string, SimFile>(_durableNames, StringComparer.Ordinal);
         for (var i = 0; i < _names.Count; i++)
         {
-            isTorn |= _names.Values[i].HasPending || _names.Values[i].HasGhosts;
-            _names.Values[i].LosePower(style, Chance);
+            isTorn |= _names.Values[i].HasPending || _names.Values[i].HasDroppedWrites;
+            _names.Values[i].LosePower(style, Rng);
         }
 
         if (isTorn)

@@ -145,7 +145,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     private void Operate(TraceKind kind, string path, ulong what)
     {
         ThrowIfGone(path);
-        _world.Trace(kind, process.Place, what, (ulong)path.Length);
+        _world.Trace(kind, process.NodeSlot, what, (ulong)path.Length);
     }
 
     /// <summary>Triggers the planned crash when it is due, before the disk operation returns to its caller.</summary>
@@ -180,9 +180,9 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
     /// </summary>
     private void ThrowIfNoSpace(string path, SimFile? file = null, ReadOnlySpan<byte> bytes = default, long offset = 0)
     {
-        if (_disk.NoSpace is var (until, perMillion, chance) && until > _world.Now && chance.Hits(perMillion))
+        if (_disk.NoSpace is var (until, perMillion, rng) && until > _world.Now && rng.Hits(perMillion))
         {
-            var stored = chance.Below(2) * chance.Below(bytes.Length);
+            var stored = rng.Below(2) * rng.Below(bytes.Length);
             if (stored > 0)
             {
                 file?.Write(bytes[..stored], offset);
@@ -234,7 +234,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             handle.ThrowIfGone(path);
             handle.Reserve(path, file, offset + bytes.Length);
             handle.ThrowIfNoSpace(path, file, bytes, offset);
-            handle._world.Trace(TraceKind.DiskWrite, handle.Process.Place, (ulong)offset, (ulong)bytes.Length);
+            handle._world.Trace(TraceKind.DiskWrite, handle.Process.NodeSlot, (ulong)offset, (ulong)bytes.Length);
             if (_isLog && handle._disk.NextLogWrite is not WriteFate.Stored)
             {
                 Deceive(bytes);
@@ -261,7 +261,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             handle.ThrowIfGone(path);
             handle.Process.Node.BeforeSync(path);
             handle.ThrowIfGone(path);
-            handle._world.Trace(TraceKind.DiskSync, handle.Process.Place, (ulong)file.Length);
+            handle._world.Trace(TraceKind.DiskSync, handle.Process.NodeSlot, (ulong)file.Length);
             handle.EndOperation(path);
             handle.ThrowIfSyncFails(path, file);
             file.Sync();
@@ -280,7 +280,7 @@ internal sealed class SimDiskHandle(SimProcess process) : IDisk
             {
                 const int Sector = 512;
                 var places = (int)Math.Max(1, file.Length / Sector);
-                var elsewhere = handle._disk.Chance.Below(places) * (long)Sector;
+                var elsewhere = handle._disk.Rng.Below(places) * (long)Sector;
                 file.Write(bytes[..(int)Math.Min(bytes.Length, Math.Max(1, file.Length - elsewhere))], elsewhere);
             }
         }

@@ -27,7 +27,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
     {
         protected override void Execute()
         {
-            Process.World.Trace(TraceKind.Completed, Process.Place, 0);
+            Process.World.Trace(TraceKind.Completed, Process.NodeSlot, 0);
             work.Execute();
         }
     }
@@ -39,7 +39,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
         private readonly bool _isApply;
         private readonly int _number;
         private bool _isWoken;
-        private SyncClock? _sync;
+        private SyncLatencyTracker? _sync;
         private bool _isStopped;
 
         public Worker(SimProcess process, int number, Action turn, bool isLog, bool isApply, TimeSpan? every)
@@ -82,7 +82,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
         {
             if (!_isStopped)
             {
-                Process.World.Trace(TraceKind.Turn, Process.Place, (ulong)_number);
+                Process.World.Trace(TraceKind.Turn, Process.NodeSlot, (ulong)_number);
                 _turn();
             }
         }
@@ -163,11 +163,11 @@ internal abstract class ProcessEvent(SimProcess process) : SimEvent
 }
 
 /// <summary>Draws a node's scheduling, sync and apply delays.</summary>
-internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
+internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int nodeSlot)
 {
     private const long SlowSyncMax = 5_000_000;
 
-    private readonly ChanceSource _chance = new(world.Chance, ChanceStream.Executor, (ulong)place);
+    private readonly RandomSequence _rng = new(world.Rng, RandomStreamId.Executor, (ulong)nodeSlot);
 
     /// <summary>The extra time that each sync takes, in microseconds.</summary>
     public long SyncExtra { get; set; }
@@ -179,7 +179,7 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
     public bool HasSlowSyncs { get; set; } = true;
 
     /// <summary>Whether this node is the plan's <see cref="SimSettings.SlowMember"/> and is currently slowed.</summary>
-    public bool IsSlowMember { get; set; } = place == settings.SlowMember;
+    public bool IsSlowMember { get; set; } = nodeSlot == settings.SlowMember;
 
     public bool HasSlowDisk => IsSlowMember && settings.SlowPart == 0;
 
@@ -191,21 +191,21 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int place)
         ? Math.Max(0, (5L * settings.TickMicroseconds / 2) - (world.Now % (3L * settings.TickMicroseconds)))
         : 0;
 
-    public long Wake() => 1 + _chance.Below(20);
+    public long Wake() => 1 + _rng.Below(20);
 
     /// <summary>Draws the delay before an apply turn, which models slow computation or a stalled engine.</summary>
     public long Apply() => Wake() + (HasSlowSyncs && settings.ApplyDelayMean > 0
-        ? Math.Min(SlowSyncMax, _chance.Exponential(settings.ApplyDelayMean))
+        ? Math.Min(SlowSyncMax, _rng.Exponential(settings.ApplyDelayMean))
         : 0) + Math.Max(0, Math.Min(SlowApply.Extra, SlowApply.Until - world.Now));
 
-    public long Completion() => 1 + _chance.Below(30);
+    public long Completion() => 1 + _rng.Below(30);
 
     public long Sync()
     {
-        var time = 1 + _chance.Exponential(settings.SyncMean);
-        if (HasSlowSyncs && _chance.Hits(settings.SlowSyncPerMillion))
+        var time = 1 + _rng.Exponential(settings.SyncMean);
+        if (HasSlowSyncs && _rng.Hits(settings.SlowSyncPerMillion))
         {
-            time = Math.Min(SlowSyncMax, time * _chance.Between(10, 1000));
+            time = Math.Min(SlowSyncMax, time * _rng.Between(10, 1000));
             world.Injected.Add("disk.sync.slow");
         }
 

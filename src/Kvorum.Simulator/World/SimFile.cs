@@ -17,9 +17,9 @@ internal enum CrashKeeps
 /// <param name="HasGarbage">Whether lost sectors beyond the old end of a file read as garbage instead of zeros.</param>
 internal readonly record struct CrashStyle(CrashKeeps Keeps, int SectorBytes, int KeepPerMillion, bool HasGarbage)
 {
-    public static CrashStyle Draw(CrashKeeps keeps, ChanceSource chance) => new(
-        keeps, chance.Below(2) == 0 ? 512 : 4096, chance.Pick([100_000, 500_000, 500_000, 900_000]),
-        chance.Below(4) == 0);
+    public static CrashStyle Draw(CrashKeeps keeps, RandomSequence rng) => new(
+        keeps, rng.Below(2) == 0 ? 512 : 4096, rng.Pick([100_000, 500_000, 500_000, 900_000]),
+        rng.Below(4) == 0);
 }
 
 /// <summary>
@@ -29,14 +29,14 @@ internal readonly record struct CrashStyle(CrashKeeps Keeps, int SectorBytes, in
 internal sealed class SimFile
 {
     private const int PageBytes = 4096;
-    private const int PlacesMax = 64;
+    private const int RecentWritesMax = 64;
 
     /// <summary>The minimum size at which a write is checked for being all zeros.</summary>
     private const int ZeroCheckBytesMin = 256;
 
     private readonly List<Pending> _pending = [];
-    private readonly Queue<(long Offset, int Count)> _places = new();
-    private byte[]?[] _seen = new byte[4][];
+    private readonly Queue<(long Offset, int Count)> _recentWrites = new();
+    private byte[]?[] _visible = new byte[4][];
     private byte[]?[] _durable = new byte[4][];
 
     public long Length { get; private set; }
@@ -44,17 +44,17 @@ internal sealed class SimFile
     public long DurableLength { get; private set; }
 
     /// <summary>The byte ranges of the most recent writes, oldest first.</summary>
-    public IReadOnlyCollection<(long Offset, int Count)> LastPlaces => _places;
+    public IReadOnlyCollection<(long Offset, int Count)> RecentWrites => _recentWrites;
 
     /// <summary>The offset of the newest write that is completely durable; null if there is none.</summary>
-    public long? NewestWhole { get; private set; }
+    public long? NewestCompleteWrite { get; private set; }
 
     public bool HasPending => _pending.Count > 0;
 
     /// <summary>Whether a failed sync has left visible data that will never become durable.</summary>
-    public bool HasGhosts { get; private set; }
+    public bool HasDroppedWrites { get; private set; }
 
-    public int Read(Span<byte> buffer, long offset) => Read(_seen, Length, buffer, offset);
+    public int Read(Span<byte> buffer, long offset) => Read(_visible, Length, buffer, offset);
 
     /// <summary>Reads the durable content.</summary>
     public int ReadDurable(Span<byte> buffer, long offset) => Read(_durable, DurableLength, buffer, offset);
@@ -62,22 +62,22 @@ internal sealed class SimFile
     public void Write(ReadOnlySpan<byte> bytes, long offset)
     {
         var isZero = bytes.Length >= ZeroCheckBytesMin && !bytes.ContainsAnyExcept((byte)0);
-        Put(ref _seen, offset, isZero ? default : bytes, bytes.Length);
+        Put(ref _visible, offset, isZero ? default : bytes, bytes.Length);
         Length = Math.Max(Length, offset + bytes.Length);
         _pending.Add(new Pending(offset, bytes.Length, isZero ? null : bytes.ToArray(), IsLength: false));
         if (!isZero)
         {
-            _places.Enqueue((offset, bytes.Length));
-            if (_places.Count > PlacesMax)
+            _recentWrites.Enqueue((offset, bytes.Length));
+            if (_recentWrites.Count > RecentWritesMax)
             {
-                _places.Dequeue();
+                _recentWrites.Dequeue();
             }
         }
     }
 
     public void SetLength(long length)
     {
-        Cut(_seen, Length, length);
+        ClearTail(_visible, Length, length);
         Length = length;
         _pending.Add(new Pending(length, 0, null, IsLength: true));
     }
@@ -87,7 +87,7 @@ internal sealed class SimFile
     {
         foreach (var write in _pending)
         {
-            Harden(write);
+            MakeDurable(write);
         }
 
         _pending.Clear();
@@ -99,16 +99,16 @@ internal sealed class SimFile
     /// </summary>
     public void FailSync()
     {
-        HasGhosts |= _pending.Count > 0;
+        HasDroppedWrites |= _pending.Count > 0;
         _pending.Clear();
     }
 
     /// <summary>
     /// Simulates a power loss: makes some pending writes durable, and discards all other unsynced data.
     /// </summary>
-    public void LosePower(in CrashStyle style, ChanceSource chance)
+    public void LosePower(in CrashStyle style, RandomSequence rng)
     {
-        if (_pending.Count == 0 && !HasGhosts)
+        if (_pending.Count == 0 && !HasDroppedWrites)
         {
             return;
         }
@@ -122,19 +122,19 @@ internal sealed class SimFile
                 KeepFirst(_pending.Count);
                 break;
             case CrashKeeps.Prefix:
-                KeepFirst(chance.Below(_pending.Count + 1));
+                KeepFirst(rng.Below(_pending.Count + 1));
                 break;
             default:
-                KeepSome(style, chance, before);
+                KeepSome(style, rng, before);
                 break;
         }
 
         _pending.Clear();
-        HasGhosts = false;
-        _seen = new byte[_durable.Length][];
+        HasDroppedWrites = false;
+        _visible = new byte[_durable.Length][];
         for (var i = 0; i < _durable.Length; i++)
         {
-            _seen[i] = (byte[]?)_durable[i]?.Clone();
+            _visible[i] = (byte[]?)_durable[i]?.Clone();
         }
 
         Length = DurableLength;
@@ -143,7 +143,7 @@ internal sealed class SimFile
     /// <summary>Overwrites bytes in both the durable and the visible content.</summary>
     public void Damage(long offset, ReadOnlySpan<byte> bytes)
     {
-        Put(ref _seen, offset, bytes, bytes.Length);
+        Put(ref _visible, offset, bytes, bytes.Length);
         Put(ref _durable, offset, bytes, bytes.Length);
     }
 
@@ -151,11 +151,11 @@ internal sealed class SimFile
     public SimFile CopyDurable()
     {
         var copy = new SimFile { Length = DurableLength, DurableLength = DurableLength };
-        copy._seen = new byte[_durable.Length][];
+        copy._visible = new byte[_durable.Length][];
         copy._durable = new byte[_durable.Length][];
         for (var i = 0; i < _durable.Length; i++)
         {
-            copy._seen[i] = (byte[]?)_durable[i]?.Clone();
+            copy._visible[i] = (byte[]?)_durable[i]?.Clone();
             copy._durable[i] = (byte[]?)_durable[i]?.Clone();
         }
 
@@ -214,7 +214,7 @@ internal sealed class SimFile
     }
 
     /// <summary>Clears the bytes beyond the new end, so that they read as zeros if the file grows again.</summary>
-    private static void Cut(byte[]?[] pages, long before, long after)
+    private static void ClearTail(byte[]?[] pages, long before, long after)
     {
         for (var page = (int)(after / PageBytes); page < pages.Length && page * (long)PageBytes < before; page++)
         {
@@ -227,30 +227,30 @@ internal sealed class SimFile
     {
         for (var i = 0; i < count; i++)
         {
-            Harden(_pending[i]);
+            MakeDurable(_pending[i]);
         }
     }
 
-    private void KeepSome(in CrashStyle style, ChanceSource chance, long before)
+    private void KeepSome(in CrashStyle style, RandomSequence rng, long before)
     {
         foreach (var write in _pending)
         {
             if (write.IsLength)
             {
-                if (chance.Hits(style.KeepPerMillion))
+                if (rng.Hits(style.KeepPerMillion))
                 {
-                    Harden(write);
+                    MakeDurable(write);
                 }
 
                 continue;
             }
 
-            var isWhole = true;
+            var isComplete = true;
             for (var done = 0; done < write.Count;)
             {
                 var sectorLeft = style.SectorBytes - (write.Offset + done) % style.SectorBytes;
                 var part = (int)Math.Min(write.Count - done, sectorLeft);
-                if (chance.Hits(style.KeepPerMillion))
+                if (rng.Hits(style.KeepPerMillion))
                 {
                     var bytes = write.Bytes is null ? default : write.Bytes.AsSpan(done, part);
                     Put(ref _durable, write.Offset + done, bytes, part);
@@ -258,11 +258,11 @@ internal sealed class SimFile
                 }
                 else
                 {
-                    isWhole = false;
+                    isComplete = false;
                     if (style.HasGarbage && write.Offset + done >= before)
                     {
                         var garbage = new byte[part];
-                        Array.Fill(garbage, (byte)chance.Bits());
+                        Array.Fill(garbage, (byte)rng.Bits());
                         Put(ref _durable, write.Offset + done, garbage, part);
                     }
                 }
@@ -270,25 +270,25 @@ internal sealed class SimFile
                 done += part;
             }
 
-            NewestWhole = isWhole && write.Bytes is not null ? write.Offset : NewestWhole;
+            NewestCompleteWrite = isComplete && write.Bytes is not null ? write.Offset : NewestCompleteWrite;
         }
 
         // Discard garbage beyond the file's durable length.
-        Cut(_durable, _durable.Length * (long)PageBytes, DurableLength);
+        ClearTail(_durable, _durable.Length * (long)PageBytes, DurableLength);
     }
 
-    private void Harden(in Pending write)
+    private void MakeDurable(in Pending write)
     {
         if (write.IsLength)
         {
-            Cut(_durable, DurableLength, write.Offset);
+            ClearTail(_durable, DurableLength, write.Offset);
             DurableLength = write.Offset;
         }
         else
         {
             Put(ref _durable, write.Offset, write.Bytes, write.Count);
             DurableLength = Math.Max(DurableLength, write.Offset + write.Count);
-            NewestWhole = write.Bytes is null ? NewestWhole : write.Offset;
+            NewestCompleteWrite = write.Bytes is null ? NewestCompleteWrite : write.Offset;
         }
     }
 

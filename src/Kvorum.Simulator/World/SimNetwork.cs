@@ -29,7 +29,7 @@ internal sealed class SimNetwork
     private readonly Link[,] _links;
     private readonly bool[,] _haveMet;
     private readonly bool _seesFrames;
-    private readonly ChanceSource _clientChance;
+    private readonly RandomSequence _clientRng;
     private SimNode[] _nodes = [];
 
     public SimNetwork(SimWorld world, SimSettings settings, IReadOnlyList<WorldObserver> observers, int nodes)
@@ -39,13 +39,13 @@ internal sealed class SimNetwork
         _observers = observers;
         _links = new Link[nodes + 1, nodes + 1];
         _haveMet = new bool[nodes + 1, nodes + 1];
-        _clientChance = new ChanceSource(world.Chance, ChanceStream.Network, 1);
+        _clientRng = new RandomSequence(world.Rng, RandomStreamId.Network, 1);
         for (var from = 1; from <= nodes; from++)
         {
             for (var to = 1; to <= nodes; to++)
             {
                 var entity = ((ulong)from << 32) | (uint)to;
-                _links[from, to] = new Link(new ChanceSource(world.Chance, ChanceStream.Network, entity))
+                _links[from, to] = new Link(new RandomSequence(world.Rng, RandomStreamId.Network, entity))
                 {
                     Distance = from % settings.Sites == to % settings.Sites ? 0 : settings.SiteDelay,
                 };
@@ -71,7 +71,7 @@ internal sealed class SimNetwork
     /// </summary>
     public bool HasNoise { get; set; } = true;
 
-    public void Place(SimNode[] nodes) => _nodes = nodes;
+    public void SetNodes(SimNode[] nodes) => _nodes = nodes;
 
     /// <summary>Blocks one direction, or opens it; a link may be blocked by several faults at once.</summary>
     /// <param name="isNoticed">Whether the connections over it may break; else they are half open.</param>
@@ -86,11 +86,11 @@ internal sealed class SimNetwork
 
         // Blocking one direction silences both connections between the nodes. They time out after a random delay, or
         // sometimes stay half-open.
-        if (link.Chance.Below(4) != 0)
+        if (link.Rng.Below(4) != 0)
         {
-            var after = _world.Now + link.Chance.Between(SilenceMin, SilenceMax);
+            var after = _world.Now + link.Rng.Between(SilenceMin, SilenceMax);
             _world.At(after, () => BreakSilent(from, to));
-            _world.At(after + link.Chance.Between(0, 100_000), () => BreakSilent(to, from));
+            _world.At(after + link.Rng.Between(0, 100_000), () => BreakSilent(to, from));
         }
     }
 
@@ -134,10 +134,10 @@ internal sealed class SimNetwork
         foreach (var peer in peers)
         {
             var isNew = process.Transport is not { } transport || transport.Dialled.Add((int)peer);
-            if ((int)peer != process.Place && (int)peer < _links.GetLength(0) && isNew)
+            if ((int)peer != process.NodeSlot && (int)peer < _links.GetLength(0) && isNew)
             {
                 var dial = new Dial(this, process, gate, (int)peer);
-                _world.At(_world.Now + 100 + dial.Link.Chance.Below(2_000), dial);
+                _world.At(_world.Now + 100 + dial.Link.Rng.Below(2_000), dial);
             }
         }
     }
@@ -145,7 +145,7 @@ internal sealed class SimNetwork
     /// <summary>Closes both connections between a process and a former peer.</summary>
     public void Close(SimProcess process, int peer)
     {
-        foreach (var (from, to) in new[] { (process.Place, peer), (peer, process.Place) })
+        foreach (var (from, to) in new[] { (process.NodeSlot, peer), (peer, process.NodeSlot) })
         {
             if (_links[from, to].Connection is { } connection
                 && (connection.Dialler == process || connection.Listener == process))
@@ -160,26 +160,26 @@ internal sealed class SimNetwork
     /// </summary>
     public void DialAnew(SimProcess process, int peer)
     {
-        if (_links[process.Place, peer].Connection is { } connection && connection.Dialler == process)
+        if (_links[process.NodeSlot, peer].Connection is { } connection && connection.Dialler == process)
         {
-            Break(process.Place, peer, connection);
+            Break(process.NodeSlot, peer, connection);
         }
     }
 
     /// <summary>
     /// Breaks the connections of a process that has ended. Peers notice quickly unless the link to them is blocked.
     /// </summary>
-    public void ProcessEnded(int place)
+    public void ProcessEnded(int slot)
     {
         for (var other = 1; other < _nodes.Length + 1; other++)
         {
-            if (other == place)
+            if (other == slot)
             {
                 continue;
             }
 
-            var isHeard = !IsBlocked(place, other);
-            foreach (var (from, to) in new[] { (place, other), (other, place) })
+            var isHeard = !IsBlocked(slot, other);
+            foreach (var (from, to) in new[] { (slot, other), (other, slot) })
             {
                 var link = _links[from, to];
                 if (link.Connection is not { } connection)
@@ -188,7 +188,7 @@ internal sealed class SimNetwork
                 }
 
                 Cut(connection, link);
-                var after = isHeard ? 50 + link.Chance.Below(1_000) : link.Chance.Between(SilenceMin, SilenceMax);
+                var after = isHeard ? 50 + link.Rng.Below(1_000) : link.Rng.Between(SilenceMin, SilenceMax);
                 _world.At(_world.Now + link.Distance + after, () => Break(from, to, connection));
             }
         }
@@ -199,7 +199,7 @@ internal sealed class SimNetwork
     /// </summary>
     public void Send(SimProcess process, ulong peer, ReadOnlySpan<byte> frame)
     {
-        var from = process.Place;
+        var from = process.NodeSlot;
         var to = (int)peer;
         _world.Trace(TraceKind.Sent, from, peer, (ulong)frame.Length, Fingerprint(frame));
         var bytes = frame.ToArray();
@@ -234,12 +234,12 @@ internal sealed class SimNetwork
     /// <summary>Draws the network delay of a client's request or response; null if the message is lost.</summary>
     public long? ClientDelay(int node)
     {
-        if (ClientBlocked[node] || (HasNoise && _clientChance.Hits(_settings.DropPerMillion / 4)))
+        if (ClientBlocked[node] || (HasNoise && _clientRng.Hits(_settings.DropPerMillion / 4)))
         {
             return null;
         }
 
-        return _settings.DelayMin + _clientChance.Exponential(_settings.DelayMean);
+        return _settings.DelayMin + _clientRng.Exponential(_settings.DelayMean);
     }
 
     private static ulong Fingerprint(ReadOnlySpan<byte> frame)
@@ -255,43 +255,43 @@ internal sealed class SimNetwork
 
     private void Carry(Link link, Connection connection, byte[] frame, long extra)
     {
-        var chance = link.Chance;
+        var rng = link.Rng;
         var settings = _settings;
-        if (link.CorruptUntil > _world.Now && chance.Below(20) == 0)
+        if (link.CorruptUntil > _world.Now && rng.Below(20) == 0)
         {
             Damage(link, connection, frame);
             return;
         }
 
-        var delay = settings.DelayMin + chance.Exponential(settings.DelayMean);
+        var delay = settings.DelayMin + rng.Exponential(settings.DelayMean);
         if (link.SlowUntil > _world.Now)
         {
-            delay += chance.Exponential(link.SlowExtra);
+            delay += rng.Exponential(link.SlowExtra);
         }
 
         var isReordered = false;
         if (HasNoise)
         {
-            if (chance.Hits(settings.DropPerMillion))
+            if (rng.Hits(settings.DropPerMillion))
             {
                 _world.Injected.Add("net.dropped");
                 return;
             }
 
-            if (chance.Hits(settings.HeavyTailPerMillion))
+            if (rng.Hits(settings.HeavyTailPerMillion))
             {
-                delay = Math.Min(DelayMax, delay * chance.Between(10, 1000));
+                delay = Math.Min(DelayMax, delay * rng.Between(10, 1000));
                 _world.Injected.Add("net.heavy.tail");
             }
 
-            isReordered = chance.Hits(settings.ReorderPerMillion);
+            isReordered = rng.Hits(settings.ReorderPerMillion);
             if (isReordered)
             {
-                delay += chance.Exponential(20 * settings.DelayMean);
+                delay += rng.Exponential(20 * settings.DelayMean);
                 _world.Injected.Add("net.reordered");
             }
 
-            Duplicate(connection, chance, frame, link.Distance + delay);
+            Duplicate(connection, rng, frame, link.Distance + delay);
         }
 
         var at = Transmit(link, connection, frame.Length, link.Distance + extra + delay);
@@ -327,21 +327,21 @@ internal sealed class SimNetwork
         return connection.BusyUntil + delay;
     }
 
-    private void Duplicate(Connection connection, ChanceSource chance, byte[] frame, long delay)
+    private void Duplicate(Connection connection, RandomSequence rng, byte[] frame, long delay)
     {
-        if (chance.Hits(_settings.DuplicatePerMillion))
+        if (rng.Hits(_settings.DuplicatePerMillion))
         {
             _world.Injected.Add("net.duplicated");
             _world.At(
-                _world.Now + delay + chance.Exponential(2 * _settings.DelayMean),
+                _world.Now + delay + rng.Exponential(2 * _settings.DelayMean),
                 new Delivery(this, connection, frame, isLate: false));
         }
 
-        if (chance.Hits(_settings.LateDuplicatePerMillion))
+        if (rng.Hits(_settings.LateDuplicatePerMillion))
         {
             _world.Injected.Add("net.duplicated.late");
             _world.At(
-                _world.Now + chance.Between(LateMin, LateMax), new Delivery(this, connection, frame, isLate: true));
+                _world.Now + rng.Between(LateMin, LateMax), new Delivery(this, connection, frame, isLate: true));
         }
     }
 
@@ -352,13 +352,13 @@ internal sealed class SimNetwork
     {
         _world.Injected.Add("net.corrupted");
         var at = _world.Now + link.Distance + _settings.DelayMin;
-        if (link.Chance.Below(2) == 0)
+        if (link.Rng.Below(2) == 0)
         {
-            var cut = frame.AsSpan(0, link.Chance.Below(frame.Length)).ToArray();
+            var cut = frame.AsSpan(0, link.Rng.Below(frame.Length)).ToArray();
             _world.At(at, new Delivery(this, connection, cut, isLate: false));
         }
 
-        _world.At(at + 1, () => Break(connection.Dialler.Place, connection.Listener.Place, connection));
+        _world.At(at + 1, () => Break(connection.Dialler.NodeSlot, connection.Listener.NodeSlot, connection));
     }
 
     private void BreakSilent(int from, int to)
@@ -380,8 +380,8 @@ internal sealed class SimNetwork
         Cut(connection, link);
         link.Connection = null;
         _world.Trace(TraceKind.Connection, from, (ulong)to, 0);
-        TellChange(from, to);
-        TellChange(to, from);
+        NotifyChange(from, to);
+        NotifyChange(to, from);
     }
 
     /// <summary>Marks a connection as dead, and schedules a reconnect by the node that dialled it.</summary>
@@ -390,14 +390,14 @@ internal sealed class SimNetwork
         if (!connection.IsDead)
         {
             connection.IsDead = true;
-            _world.At(_world.Now + link.Chance.Below((int)DialPauseMin), connection.Dial);
+            _world.At(_world.Now + link.Rng.Below((int)DialPauseMin), connection.Dial);
         }
     }
 
     /// <summary>
     /// Notifies a node if a peer has become connected or disconnected. Connected means that both directions work.
     /// </summary>
-    private void TellChange(int node, int peer)
+    private void NotifyChange(int node, int peer)
     {
         if (_nodes[node - 1].Process is not { IsOpen: true, IsAlive: true } process)
         {
@@ -408,19 +408,19 @@ internal sealed class SimNetwork
         var hears = _links[peer, node].Connection is { IsDead: false } incoming && incoming.Listener == process;
         var link = _links[node, peer];
         var isUp = speaks && hears;
-        var wasUp = link.ToldProcess == process && link.IsToldUp;
+        var wasUp = link.NotifiedProcess == process && link.IsReportedUp;
         if (isUp != wasUp)
         {
-            link.ToldProcess = process;
-            link.IsToldUp = isUp;
-            _world.At(_world.Now, new Told(process, (ulong)peer, isUp));
+            link.NotifiedProcess = process;
+            link.IsReportedUp = isUp;
+            _world.At(_world.Now, new ConnectionChange(process, (ulong)peer, isUp));
         }
     }
 
     /// <summary>One direction between two nodes.</summary>
-    private sealed class Link(ChanceSource chance)
+    private sealed class Link(RandomSequence rng)
     {
-        public ChanceSource Chance => chance;
+        public RandomSequence Rng => rng;
 
         public int Distance;
         public int Blocks;
@@ -429,8 +429,8 @@ internal sealed class SimNetwork
         public long SlowExtra;
         public long CorruptUntil;
         public Connection? Connection;
-        public SimProcess? ToldProcess;
-        public bool IsToldUp;
+        public SimProcess? NotifiedProcess;
+        public bool IsReportedUp;
     }
 
     /// <summary>A connection that one process has dialled to send frames to another.</summary>
@@ -451,11 +451,11 @@ internal sealed class SimNetwork
         public long BusyUntil;
     }
 
-    private sealed class Told(SimProcess process, ulong peer, bool isUp) : ProcessEvent(process)
+    private sealed class ConnectionChange(SimProcess process, ulong peer, bool isUp) : ProcessEvent(process)
     {
         protected override void Execute()
         {
-            Process.World.Trace(TraceKind.Connection, Process.Place, peer, isUp ? 2UL : 1);
+            Process.World.Trace(TraceKind.Connection, Process.NodeSlot, peer, isUp ? 2UL : 1);
             if (isUp)
             {
                 Process.Transport?.Gate.Connected(peer);
@@ -488,8 +488,8 @@ internal sealed class SimNetwork
                 return; // The sender's or the receiver's data directory has been replaced.
             }
 
-            var from = connection.Dialler.Place;
-            if (isLate && (!network.HasNoise || network.IsBlocked(from, node.Place)))
+            var from = connection.Dialler.NodeSlot;
+            if (isLate && (!network.HasNoise || network.IsBlocked(from, node.NodeSlot)))
             {
                 return; // Otherwise old heartbeats of an isolated or dead leader would keep delaying elections.
             }
@@ -506,10 +506,10 @@ internal sealed class SimNetwork
                 return;
             }
 
-            network._world.Trace(TraceKind.Delivered, node.Place, (ulong)from, (ulong)frame.Length);
+            network._world.Trace(TraceKind.Delivered, node.NodeSlot, (ulong)from, (ulong)frame.Length);
             if (process.Transport is { IsStopped: false } transport && !transport.Gate.Receive((ulong)from, frame))
             {
-                network.Break(from, node.Place, connection);
+                network.Break(from, node.NodeSlot, connection);
             }
 
             process.AfterWork();
@@ -523,7 +523,7 @@ internal sealed class SimNetwork
     {
         private long _pause = DialPauseMin;
 
-        public Link Link => network._links[Process.Place, peer];
+        public Link Link => network._links[Process.NodeSlot, peer];
 
         protected override void Execute()
         {
@@ -541,12 +541,12 @@ internal sealed class SimNetwork
 
             _pause = Math.Min(_pause * 2, DialPauseMax);
             var world = network._world;
-            world.At(world.Now + _pause / 2 + Link.Chance.Below((int)_pause / 2), this);
+            world.At(world.Now + _pause / 2 + Link.Rng.Below((int)_pause / 2), this);
         }
 
         private bool TryConnect()
         {
-            var from = Process.Place;
+            var from = Process.NodeSlot;
             if (network.IsBlocked(from, peer) || network.IsBlocked(peer, from))
             {
                 return false;
@@ -577,8 +577,8 @@ internal sealed class SimNetwork
             network._haveMet[from, peer] = true;
             Link.Connection = new Connection(this, Process, listener);
             network._world.Trace(TraceKind.Connection, from, (ulong)peer, 3);
-            network.TellChange(from, peer);
-            network.TellChange(peer, from);
+            network.NotifyChange(from, peer);
+            network.NotifyChange(peer, from);
             listener.AfterWork();
             return true;
         }

@@ -6,20 +6,20 @@ using Kvorum.Storage;
 namespace Kvorum.Simulator;
 
 /// <summary>The nodes of a run and their shared environment: network, scheduler, settings and observers.</summary>
-internal sealed class SimSurroundings
+internal sealed class SimEnvironment
 {
-    /// <param name="places">The number of node slots. At first only the initial voters are in use.</param>
-    public SimSurroundings(
-        SimWorld world, SimSettings settings, List<WorldObserver> observers, Action<string, string> violate, int places)
+    /// <param name="slots">The number of node slots. At first only the initial voters are in use.</param>
+    public SimEnvironment(
+        SimWorld world, SimSettings settings, List<WorldObserver> observers, Action<string, string> violate, int slots)
     {
         World = world;
         Settings = settings;
         Observers = observers;
         Violate = violate;
         observers.ForEach(observer => observer.Attach(world, violate));
-        Network = new SimNetwork(world, settings, observers, places) { InUse = settings.Voters };
-        Nodes = [.. Enumerable.Range(1, places).Select(place => new SimNode(this, place, settings.Voters))];
-        Network.Place(Nodes);
+        Network = new SimNetwork(world, settings, observers, slots) { InUse = settings.Voters };
+        Nodes = [.. Enumerable.Range(1, slots).Select(slot => new SimNode(this, slot, settings.Voters))];
+        Network.SetNodes(Nodes);
     }
 
     public SimWorld World { get; }
@@ -42,31 +42,31 @@ internal sealed class SimNode
     private const ulong Cluster = 0xC1;
     private const string DataPath = "/data";
 
-    private readonly SimSurroundings _around;
-    private readonly ChanceSource _chance;
+    private readonly SimEnvironment _environment;
+    private readonly RandomSequence _rng;
     private readonly List<SimEvent> _parked = [];
     private long _pausedUntil;
     private int _starts;
 
-    public SimNode(SimSurroundings around, int place, int voters)
+    public SimNode(SimEnvironment environment, int slot, int voters)
     {
-        _around = around;
-        Place = place;
+        _environment = environment;
+        NodeSlot = slot;
         Contacts = [.. Enumerable.Range(1, voters).Select(voter => new MemberAddress((ulong)voter, "", "", []))];
-        IsInUse = place <= voters;
-        IsOldBuild = place > around.Settings.NewBuilds;
-        _chance = new ChanceSource(around.World.Chance, ChanceStream.Node, (ulong)place);
-        Disk = new SimDisk(around.World, place);
-        Clock = new SimClock(around.World);
-        Speed = new NodeSpeed(around.World, around.Settings, place);
-        var drift = around.Settings.ClockDriftPerMillion;
-        Clock.Drift(place % 2 == 0 ? drift : -drift);
+        IsInUse = slot <= voters;
+        IsOldBuild = slot > environment.Settings.NewBuilds;
+        _rng = new RandomSequence(environment.World.Rng, RandomStreamId.Node, (ulong)slot);
+        Disk = new SimDisk(environment.World, slot);
+        Clock = new SimClock(environment.World);
+        Speed = new NodeSpeed(environment.World, environment.Settings, slot);
+        var drift = environment.Settings.ClockDriftPerMillion;
+        Clock.Drift(slot % 2 == 0 ? drift : -drift);
     }
 
     /// <summary>The node's slot number, starting at 1, which is also its Raft id.</summary>
-    public int Place { get; }
+    public int NodeSlot { get; }
 
-    public SimWorld World => _around.World;
+    public SimWorld World => _environment.World;
 
     public SimDisk Disk { get; }
 
@@ -149,7 +149,7 @@ internal sealed class SimNode
     /// <summary>
     /// Whether the disk may have damage that the process has not noticed, so that a restart may lose data.
     /// </summary>
-    public bool IsPoisoned { get; set; }
+    public bool HasLatentDamage { get; set; }
 
     /// <summary>Whether a fault may have dropped the log's tail undetectably.</summary>
     public bool IsTailInDoubt { get; set; }
@@ -188,15 +188,16 @@ internal sealed class SimNode
 
         HasDiskFailed = false;
         _starts++;
-        var process = new SimProcess(this, _around);
+        var process = new SimProcess(this, _environment);
         Process = process;
         try
         {
-            process.Open(Options(process), _chance.Bits(), _chance.Bits() | 1);
-            World.Trace(TraceKind.Started, Place, (ulong)_starts);
+            process.Open(Options(process), _rng.Bits(), _rng.Bits() | 1);
+            World.Trace(TraceKind.Started, NodeSlot, (ulong)_starts);
             if (!IsDamaged && !Disk.HasReadFailed && DamageFoundBy(process) is { } damage)
             {
-                _around.Violate("node", $"node {Place} finds damage although nothing durable was destroyed: {damage}");
+                _environment.Violate(
+                    "node", $"node {NodeSlot} finds damage although nothing durable was destroyed: {damage}");
             }
         }
         catch (Exception e) when (e is IOException or InvariantException)
@@ -230,13 +231,13 @@ internal sealed class SimNode
     {
         World.Injected.Add("crash.disk.operation");
         DownUntil = World.Now + DownAfterCrash;
-        Crash((CrashKeeps)_around.Settings.CrashKeeps);
+        Crash((CrashKeeps)_environment.Settings.CrashKeeps);
     }
 
     /// <summary>Kills the process if a kill is planned before this sync.</summary>
     public void BeforeSync(string path)
     {
-        if (!IsPoisoned && Process is { IsOpen: true } && Kill?.StrikesAtSync(path) == true)
+        if (!HasLatentDamage && Process is { IsOpen: true } && Kill?.StrikesAtSync(path) == true)
         {
             World.Injected.Add("kill.before.sync");
             Crash(keeps: null);
@@ -248,13 +249,13 @@ internal sealed class SimNode
     /// </summary>
     public int TakePowerLoss()
     {
-        if (Kill is not { HasStruck: true } kill)
+        if (Kill is not { HasTriggered: true } kill)
         {
             return 0;
         }
 
         Kill = null;
-        return IsPoisoned ? 0 : kill.RecoveryOperations;
+        return HasLatentDamage ? 0 : kill.RecoveryOperations;
     }
 
     /// <summary>Cancels any crash that is planned at a future disk operation or send.</summary>
@@ -269,7 +270,7 @@ internal sealed class SimNode
     }
 
     /// <summary>Shuts the node down gracefully.</summary>
-    public void StopInOrder()
+    public void StopGracefully()
     {
         if (Process is not { } process)
         {
@@ -280,7 +281,7 @@ internal sealed class SimNode
         var stop = process.Kvorum.StopAsync(TimeSpan.Zero);
         if (!stop.IsCompleted)
         {
-            _around.Violate("node", $"node {Place} did not stop at once.");
+            _environment.Violate("node", $"node {NodeSlot} did not stop at once.");
         }
 
         if (Process == process)
@@ -298,18 +299,18 @@ internal sealed class SimNode
         }
 
         var isExpected = HasDiskFailed || IsDamaged;
-        World.Say($"node {Place} stopped by itself: {reason?.Message}");
+        World.TraceText($"node {NodeSlot} stopped by itself: {reason?.Message}");
         Ended(process, losesPower: false);
         World.Injected.Add("node.stopped.itself");
         if (!isExpected || reason is InvariantException)
         {
-            _around.Violate("node", $"node {Place} stopped by itself: {reason}");
+            _environment.Violate("node", $"node {NodeSlot} stopped by itself: {reason}");
         }
     }
 
     /// <summary>Reports a request that failed with an unexpected exception.</summary>
     public void Unexpected(Exception? error) =>
-        _around.Violate("node", $"node {Place} answered with an unexpected failure: {error}");
+        _environment.Violate("node", $"node {NodeSlot} answered with an unexpected failure: {error}");
 
     /// <summary>
     /// Describes any damage that the process found at startup. A log covered by a snapshot is repaired during startup,
@@ -323,17 +324,17 @@ internal sealed class SimNode
         Process = null;
         process.End();
         Disk.EndProcess();
-        World.Trace(TraceKind.Stopped, Place, losesPower ? 1UL : 0);
-        _around.Network.ProcessEnded(Place);
-        foreach (var observer in _around.Observers)
+        World.Trace(TraceKind.Stopped, NodeSlot, losesPower ? 1UL : 0);
+        _environment.Network.ProcessEnded(NodeSlot);
+        foreach (var observer in _environment.Observers)
         {
-            observer.Stopped(Place, losesPower);
+            observer.Stopped(NodeSlot, losesPower);
         }
     }
 
     private void Refuse(Exception reason)
     {
-        World.Say($"node {Place} does not start: {reason.Message}");
+        World.TraceText($"node {NodeSlot} does not start: {reason.Message}");
         World.Injected.Add("node.refused.start");
         if (IsOldBuild && reason is DataDirectoryException { NeedsNewerBuild: true })
         {
@@ -353,32 +354,33 @@ internal sealed class SimNode
             return;
         }
 
-        _around.Violate("node", $"node {Place} does not start although nothing durable was destroyed: {reason}");
+        _environment.Violate(
+            "node", $"node {NodeSlot} does not start although nothing durable was destroyed: {reason}");
     }
 
     private NodeOptions Options(SimProcess process)
     {
-        var settings = _around.Settings;
+        var settings = _environment.Settings;
         return new NodeOptions
         {
-            Name = $"n{Place}",
-            Node = (ulong)Place,
+            Name = $"n{NodeSlot}",
+            Node = (ulong)NodeSlot,
             ClusterId = Cluster,
             InitialMembers = Contacts,
-            IsJoining = JoinsAnew || Place > settings.Voters,
+            IsJoining = JoinsAnew || NodeSlot > settings.Voters,
             DataPath = DataPath,
             OwnerNote = $"process {_starts}",
             OpenEngine = SimEngine.Create,
             TickInterval = TimeSpan.FromMicroseconds(settings.TickMicroseconds),
             HeartbeatTicks = settings.HeartbeatTicks,
             ElectionTicks = settings.ElectionTicks,
-            LeaderPriority = settings.PriorityOf(Place),
+            LeaderPriority = settings.PriorityOf(NodeSlot),
             SnapshotLogBytes = settings.SnapshotLogBytes,
             TrailingEntries = (ulong)settings.TrailingEntries,
             MemoryBytesMax = settings.MemoryBytesMax,
             EngineBytesMax = settings.QuotaBytes == 0
                 ? long.MaxValue
-                : settings.QuotaBytes * (8L + Place) / 8 * (_starts % 2 == 0 ? 16 : 1),
+                : settings.QuotaBytes * (8L + NodeSlot) / 8 * (_starts % 2 == 0 ? 16 : 1),
             WalSegmentBytes = settings.WalSegmentBytes,
             AppendEntriesMax = settings.AppendEntriesMax,
             InflightMessagesMax = settings.InflightMessagesMax,

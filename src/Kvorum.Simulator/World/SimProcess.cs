@@ -10,7 +10,7 @@ namespace Kvorum.Simulator;
 /// One process of a node: the production <see cref="KvorumNode"/> with a simulated disk, network, executor and clock.
 /// After a crash it is abandoned: its workers never run again, its disk calls fail and its frames are dropped.
 /// </summary>
-internal sealed class SimProcess(SimNode node, SimSurroundings around) : ReplicaObserver
+internal sealed class SimProcess(SimNode node, SimEnvironment environment) : ReplicaObserver
 {
     private readonly List<SimRequest> _requests = [];
     private int _workers;
@@ -20,7 +20,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
 
     public SimWorld World => node.World;
 
-    public int Place => node.Place;
+    public int NodeSlot => node.NodeSlot;
 
     public bool IsAlive { get; private set; } = true;
 
@@ -34,7 +34,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
 
     public bool IsOpen => _kvorum is not null;
 
-    public SimSettings Settings => around.Settings;
+    public SimSettings Settings => environment.Settings;
 
     /// <summary>The transport; null until the node has started it.</summary>
     public SimTransport? Transport { get; set; }
@@ -50,12 +50,13 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
     public void Open(NodeOptions options, ulong seed, ulong newIncarnation)
     {
         DiskHandle = new SimDiskHandle(this) { OperationsUntilCrash = node.TakePowerLoss() };
-        var transport = new SimTransport(this, around.Network);
-        IDisk disk = around.Settings.HasWindowsDisk ? new WindowsNames(new WindowsRules(DiskHandle)) : DiskHandle;
+        var transport = new SimTransport(this, environment.Network);
+        IDisk disk = environment.Settings.HasWindowsDisk ? new WindowsNames(new WindowsRules(DiskHandle)) : DiskHandle;
         _kvorum = KvorumNode.Open(
             options, transport, disk, new SimExecutor(this), new ProcessClock(this), seed, newIncarnation,
             NullLoggerFactory.Instance);
-        _kvorum.Admission.OnWait = (resource, _) => around.Observers.ForEach(observer => observer.WriteWaits(resource));
+        _kvorum.Admission.OnWait = (resource, _) =>
+            environment.Observers.ForEach(observer => observer.WriteWaits(resource));
     }
 
     public void End()
@@ -84,7 +85,7 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
 
         for (var i = 0; i < _requests.Count; i++)
         {
-            if (_requests[i].TryAnswer())
+            if (_requests[i].TryRespond())
             {
                 _requests.RemoveAt(i--);
             }
@@ -101,22 +102,22 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         Raft = raft;
         State = (recovered.Applied, 0);
         var isLate = _kvorum is not null; // The replica starts after Open only if peers were asked to repair its log.
-        foreach (var observer in around.Observers)
+        foreach (var observer in environment.Observers)
         {
             if (isLate)
             {
-                observer.Mended(Place, recovered.MayVote);
+                observer.Mended(NodeSlot, recovered.MayVote);
             }
 
-            observer.Started(Place, raft, machine, recovered);
+            observer.Started(NodeSlot, raft, machine, recovered);
         }
     }
 
     public override void WriteRefused(CommandStatus status) =>
-        around.Observers.ForEach(observer => observer.WriteRefused(status));
+        environment.Observers.ForEach(observer => observer.WriteRefused(status));
 
     public override void RenewalAnswered(LogIndex index, long ttlSeconds) =>
-        around.Observers.ForEach(observer => observer.RenewalAnswered(index, ttlSeconds));
+        environment.Observers.ForEach(observer => observer.RenewalAnswered(index, ttlSeconds));
 
     public override void Synced(WriteId last)
     {
@@ -125,9 +126,9 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
             return;
         }
 
-        foreach (var observer in around.Observers)
+        foreach (var observer in environment.Observers)
         {
-            observer.Synced(Place, last);
+            observer.Synced(NodeSlot, last);
         }
     }
 
@@ -141,13 +142,13 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         if (input is not Tick || effects.Events.Count > 0)
         {
             World.Trace(
-                TraceKind.Step, Place, raft.Term.Value | ((ulong)raft.Role << 56), raft.LastEntry.Index.Value,
+                TraceKind.Step, NodeSlot, raft.Term.Value | ((ulong)raft.Role << 56), raft.LastEntry.Index.Value,
                 raft.CommitIndex.Value);
         }
 
-        foreach (var observer in around.Observers)
+        foreach (var observer in environment.Observers)
         {
-            observer.Stepped(Place, raft, input, effects);
+            observer.Stepped(NodeSlot, raft, input, effects);
         }
     }
 
@@ -160,10 +161,10 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         }
 
         State = (entries[^1].Index, stateHash);
-        World.Trace(TraceKind.Applied, Place, State.Index.Value, stateHash);
-        foreach (var observer in around.Observers)
+        World.Trace(TraceKind.Applied, NodeSlot, State.Index.Value, stateHash);
+        foreach (var observer in environment.Observers)
         {
-            observer.Applied(Place, entries, results, stateHash);
+            observer.Applied(NodeSlot, entries, results, stateHash);
         }
     }
 
@@ -175,10 +176,10 @@ internal sealed class SimProcess(SimNode node, SimSurroundings around) : Replica
         }
 
         State = (snapshot.LastIncluded.Index, stateHash);
-        World.Trace(TraceKind.Restored, Place, State.Index.Value, stateHash);
-        foreach (var observer in around.Observers)
+        World.Trace(TraceKind.Restored, NodeSlot, State.Index.Value, stateHash);
+        foreach (var observer in environment.Observers)
         {
-            observer.Restored(Place, snapshot, stateHash);
+            observer.Restored(NodeSlot, snapshot, stateHash);
         }
     }
 }

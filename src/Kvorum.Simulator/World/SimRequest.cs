@@ -9,11 +9,11 @@ namespace Kvorum.Simulator;
 /// <param name="Command">A command's result, if any.</param>
 /// <param name="Range">A query's result, if any.</param>
 /// <param name="Lease">The queried lease; null if none was queried or found.</param>
-internal readonly record struct SimAnswer(
+internal readonly record struct SimResponse(
     AttemptOutcome Outcome, CommandResult? Command, RangeResult? Range, LeaseView? Lease = null);
 
 /// <summary>A client request in flight at a process. It stands in for the server's API layer.</summary>
-internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
+internal sealed class SimRequest(SimProcess process, Action<SimResponse> response)
 {
     private Task<CommandResult>? _command;
     private Task<RangeResult>? _range;
@@ -29,7 +29,7 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
             || (isLocal && command is null && process.Kvorum.IsOutdated))
         {
             // Refuse, because the node would wait on real threads for the cluster version or for its pre-restart state.
-            answer(new SimAnswer(AttemptOutcome.NoEffect, null, null));
+            response(new SimResponse(AttemptOutcome.NoEffect, null, null));
             return;
         }
 
@@ -47,23 +47,23 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
         }
         catch (KvorumException e)
         {
-            answer(Refused(e));
+            response(Refused(e));
             return;
         }
 
-        if (!TryAnswer())
+        if (!TryRespond())
         {
             process.Add(this);
         }
     }
 
     /// <summary>Reports an unknown outcome to the client, because the process has ended.</summary>
-    public void Broken() => answer(new SimAnswer(AttemptOutcome.Unknown, null, null));
+    public void Broken() => response(new SimResponse(AttemptOutcome.Unknown, null, null));
 
     /// <summary>
     /// Sends the response to the client if the node has produced it, and returns whether the request is finished.
     /// </summary>
-    public bool TryAnswer()
+    public bool TryRespond()
     {
         var task = (Task?)_lease ?? (Task?)_command ?? _range;
         if (task is not { IsCompleted: true })
@@ -78,11 +78,11 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
                 // Mirrors the node's own lease query, which would continue on other threads.
                 _lease = process.Kvorum.AskApplierAsync(
                     machine => machine.FindLease(_leaseWanted, withKeys: true), CancellationToken.None);
-                return TryAnswer();
+                return TryRespond();
             }
 
             // The task has completed, so GetResult does not block.
-            answer(new SimAnswer(
+            response(new SimResponse(
                 AttemptOutcome.Answered,
                 _command is { } command ? command.GetAwaiter().GetResult() : null,
                 _range is { } range && _lease is null ? range.GetAwaiter().GetResult() : null,
@@ -90,7 +90,7 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
         }
         else if (task.Exception?.InnerException is KvorumException expected)
         {
-            answer(Refused(expected));
+            response(Refused(expected));
         }
         else
         {
@@ -100,6 +100,6 @@ internal sealed class SimRequest(SimProcess process, Action<SimAnswer> answer)
         return true;
     }
 
-    private static SimAnswer Refused(KvorumException e) =>
+    private static SimResponse Refused(KvorumException e) =>
         new(e.IsSafeToRetry ? AttemptOutcome.NoEffect : AttemptOutcome.Unknown, null, null);
 }

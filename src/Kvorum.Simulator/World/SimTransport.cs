@@ -18,14 +18,14 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
 
     private IReadOnlyList<ulong> Contacts => [.. process.Node.Contacts.Select(contact => contact.Node)];
 
-    public bool IsPeer(int place) => _peers is null || _peers.Contains((ulong)place);
+    public bool IsPeer(int slot) => _peers is null || _peers.Contains((ulong)slot);
 
     /// <summary>
     /// The address that this process dials for a peer: from the latest membership, or else from its settings.
     /// </summary>
-    public string AddressOf(int place) => _addresses.TryGetValue(place, out var told)
-        ? told
-        : process.Node.Contacts.FirstOrDefault(contact => contact.Node == (ulong)place)?.PeerUrl ?? "";
+    public string AddressOf(int slot) => _addresses.TryGetValue(slot, out var address)
+        ? address
+        : process.Node.Contacts.FirstOrDefault(contact => contact.Node == (ulong)slot)?.PeerUrl ?? "";
 
     public bool CarriesVersions => true;
 
@@ -75,7 +75,7 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
             network.ProcessBegan(process, gate, [.. _peers.Except(before ?? Contacts)]);
             foreach (var gone in (before ?? Contacts).Except(_peers))
             {
-                if ((int)gone != process.Place)
+                if ((int)gone != process.NodeSlot)
                 {
                     network.Close(process, (int)gone);
                 }
@@ -94,24 +94,24 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
     /// </summary>
     private void Follow(IReadOnlyList<MemberAddress> peers)
     {
-        foreach (var gone in _addresses.Keys.Where(place => !IsPeer(place)).ToArray())
+        foreach (var gone in _addresses.Keys.Where(slot => !IsPeer(slot)).ToArray())
         {
             _addresses.Remove(gone);
         }
 
         foreach (var peer in peers)
         {
-            var place = (int)peer.Node;
-            var before = AddressOf(place);
-            _addresses.Remove(place);
+            var slot = (int)peer.Node;
+            var before = AddressOf(slot);
+            _addresses.Remove(slot);
             if (peer.PeerUrl.Length > 0)
             {
-                _addresses.Add(place, peer.PeerUrl);
+                _addresses.Add(slot, peer.PeerUrl);
             }
 
-            if (AddressOf(place) != before)
+            if (AddressOf(slot) != before)
             {
-                network.DialAnew(process, place);
+                network.DialAnew(process, slot);
             }
         }
     }

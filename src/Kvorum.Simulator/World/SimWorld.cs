@@ -52,7 +52,7 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
     private ulong _sequence;
     private ulong _hash = seed;
 
-    public KeyedChance Chance { get; } = new(seed);
+    public KeyedRandom Rng { get; } = new(seed);
 
     /// <summary>Virtual time in microseconds.</summary>
     public long Now { get; private set; }
@@ -125,12 +125,12 @@ internal sealed class SimWorld(ulong seed, Action<string>? trace)
         _hash = hash ^ (hash >> 29);
         if (trace is not null && kind is not (TraceKind.Turn or TraceKind.DiskWrite or TraceKind.DiskSync))
         {
-            Say($"node {node} {kind} {first:x} {second:x} {third:x}");
+            TraceText($"node {node} {kind} {first:x} {second:x} {third:x}");
         }
     }
 
     /// <summary>Writes a line to the text trace without affecting the trace hash.</summary>
-    public void Say(string line) => trace?.Invoke($"{Now,12} {line}");
+    public void TraceText(string line) => trace?.Invoke($"{Now,12} {line}");
 
     private void Sink(in Slot slot)
     {

@@ -109,7 +109,7 @@ internal abstract class WorldObserver
     }
 
     /// <summary>Called when a planned fault is injected.</summary>
-    public virtual void Struck(Fault fault)
+    public virtual void FaultInjected(Fault fault)
     {
     }
 
@@ -135,7 +135,7 @@ internal abstract class WorldObserver
     }
 
     /// <summary>Called when a client's operation ends.</summary>
-    public virtual void Answered(Operation operation)
+    public virtual void OperationEnded(Operation operation)
     {
     }
 

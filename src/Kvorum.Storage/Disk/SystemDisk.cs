@@ -15,7 +15,7 @@ internal sealed class SystemDisk : IDisk
     private const int BusyWaitMillisecondsMax = 2048;
 
     public IDiskFile Open(string path, bool create) =>
-        AttemptPatiently("open", path, () => new DiskFile(path, OpenHandle(path, create)));
+        AttemptWithRetry("open", path, () => new DiskFile(path, OpenHandle(path, create)));
 
     public bool Exists(string path) => AttributesOf(path)?.HasFlag(FileAttributes.Directory) == false;
 
@@ -55,7 +55,7 @@ internal sealed class SystemDisk : IDisk
         return true;
     });
 
-    public void Rename(string from, string to) => AttemptPatiently("rename", from, () =>
+    public void Rename(string from, string to) => AttemptWithRetry("rename", from, () =>
     {
         var error = OperatingSystem.IsWindows() ? Kernel32.Rename(from, to) : Libc.Rename(from, to);
         if (error is Libc.CrossDevice or Kernel32.NotSameDevice
@@ -68,7 +68,7 @@ internal sealed class SystemDisk : IDisk
         return error == 0 ? true : throw Failed("rename", $"{from} to {to}", error);
     });
 
-    public void Delete(string path) => AttemptPatiently("delete", path, () =>
+    public void Delete(string path) => AttemptWithRetry("delete", path, () =>
     {
         File.Delete(path);
         return true;
@@ -219,7 +219,7 @@ internal sealed class SystemDisk : IDisk
     /// Runs a file operation, and retries while the file is busy on Windows. Virus scanners and indexers briefly hold
     /// new files without sharing them, and a rename onto such a file fails with "access denied".
     /// </summary>
-    private static T AttemptPatiently<T>(string call, string path, Func<T> action)
+    private static T AttemptWithRetry<T>(string call, string path, Func<T> action)
     {
         for (var waitMilliseconds = 1; ; waitMilliseconds *= 2)
         {

@@ -23,11 +23,11 @@ internal static class SnapshotFormat
     public const int FrameBytes = ChunkHeaderBytes + ChunkBytes;
 
     public const int HeaderBytesMax = FixedHeaderBytes + MembershipCodec.BytesMax;
-    public const int NoteBytesMax = FixedNoteBytes + MembershipCodec.BytesMax;
+    public const int MetadataBytesMax = FixedMetadataBytes + MembershipCodec.BytesMax;
 
     private const uint Version = 2;
     private const int FixedHeaderBytes = 48;
-    private const int FixedNoteBytes = 56;
+    private const int FixedMetadataBytes = 56;
     private const int VersionAt = 8;
     private const int ChecksumAt = 12;
     private const int GroupAt = 16;
@@ -43,7 +43,7 @@ internal static class SnapshotFormat
 
     private static ReadOnlySpan<byte> Magic => "KVSNAP1\0"u8;
 
-    private static ReadOnlySpan<byte> NoteMagic => "KVRECV1\0"u8;
+    private static ReadOnlySpan<byte> MetadataMagic => "KVRECV1\0"u8;
 
     public static string NameOf(GroupId group, EntryId id) => string.Create(
         CultureInfo.InvariantCulture, $"{group.Value:x8}-{id.Index.Value:x16}-{id.Term.Value:x16}.snap");
@@ -187,10 +187,10 @@ internal static class SnapshotFormat
         && BinaryPrimitives.ReadUInt32LittleEndian(chunk[4..]) == ChunkChecksum(chunk, salt, dataBytes);
 
     /// <summary>Encodes the metadata file that identifies a partly received snapshot.</summary>
-    public static byte[] WriteNote(GroupId group, SnapshotDescriptor snapshot)
+    public static byte[] WriteMetadata(GroupId group, SnapshotDescriptor snapshot)
     {
-        var bytes = new byte[FixedNoteBytes + MembershipCodec.Size(snapshot.Membership)];
-        NoteMagic.CopyTo(bytes);
+        var bytes = new byte[FixedMetadataBytes + MembershipCodec.Size(snapshot.Membership)];
+        MetadataMagic.CopyTo(bytes);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(VersionAt), Version);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(GroupAt), group.Value);
         WalBodies.Write(bytes.AsSpan(LastIncludedAt), snapshot.LastIncluded);
@@ -201,13 +201,13 @@ internal static class SnapshotFormat
         return bytes;
     }
 
-    public static bool TryReadNote(
+    public static bool TryReadMetadata(
         ReadOnlySpan<byte> input, GroupId group, [NotNullWhen(true)] out SnapshotDescriptor? snapshot)
     {
         snapshot = null;
-        if (input.Length < FixedNoteBytes || !input.StartsWith(NoteMagic)
+        if (input.Length < FixedMetadataBytes || !input.StartsWith(MetadataMagic)
             || BinaryPrimitives.ReadUInt32LittleEndian(input[VersionAt..]) != Version
-            || FixedNoteBytes + MembershipBytes(Version, input[TransferMembershipAt..]) != input.Length
+            || FixedMetadataBytes + MembershipBytes(Version, input[TransferMembershipAt..]) != input.Length
             || !TryVerify(input, out _)
             || BinaryPrimitives.ReadUInt32LittleEndian(input[GroupAt..]) != group.Value
             || !TryReadMembership(Version, input[TransferMembershipAt..], out var membership))

@@ -65,7 +65,7 @@ internal static class SnapshotRange
         {
             var position = start + done;
             var length = (int)(FrameEnd(position, around.HeaderBytes, around.FooterAt) - position);
-            if (!IsWhole(frames.Slice(done, length), position, around.HeaderBytes, around.FooterAt, salt, header))
+            if (!IsIntact(frames.Slice(done, length), position, around.HeaderBytes, around.FooterAt, salt, header))
             {
                 throw new SnapshotCorruptException(file.Path, position, "a part does not match its checksum");
             }
@@ -96,7 +96,7 @@ internal static class SnapshotRange
         : start == footerAt ? footerAt + SnapshotFormat.FooterBytes
         : Math.Min(start + FrameBytes, footerAt);
 
-    private static bool IsWhole(
+    private static bool IsIntact(
         ReadOnlySpan<byte> frame, long position, int headerBytes, long footerAt, uint salt, byte[] header)
     {
         if (position == 0)

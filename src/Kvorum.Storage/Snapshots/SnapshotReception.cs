@@ -12,25 +12,25 @@ internal sealed class SnapshotReception
 {
     private readonly IDisk _disk;
     private readonly GroupId _group;
-    private readonly string _notePath;
+    private readonly string _metadataPath;
     private readonly byte[] _start = new byte[SnapshotFormat.FormatBytes];
     private SnapshotDescriptor? _snapshot;
     private IDiskFile? _file;
     private ulong _length;
 
     /// <summary>The number of bytes that were received before this process started.</summary>
-    private ulong _takenUp;
+    private ulong _resumedBytes;
 
     /// <summary>Resumes an earlier process's transfer, if its metadata file is readable.</summary>
     public SnapshotReception(IDisk disk, string pathPrefix, GroupId group)
     {
         _disk = disk;
         _group = group;
-        _notePath = pathPrefix + ".meta";
+        _metadataPath = pathPrefix + ".meta";
         BytesPath = pathPrefix + ".tmp";
         try
         {
-            if (!TryTakeUp())
+            if (!TryResume())
             {
                 Drop();
             }
@@ -87,7 +87,7 @@ internal sealed class SnapshotReception
     /// </summary>
     public bool TryComplete(SnapshotDescriptor snapshot)
     {
-        if (snapshot != _snapshot || _length != snapshot.Length || HoldsFiles(snapshot) || !IsWhole(snapshot))
+        if (snapshot != _snapshot || _length != snapshot.Length || HoldsFiles(snapshot) || !IsIntact(snapshot))
         {
             Drop();
             return false;
@@ -112,12 +112,12 @@ internal sealed class SnapshotReception
         _file = null;
         _snapshot = null;
         _length = 0;
-        _takenUp = 0;
-        _disk.Delete(_notePath);
+        _resumedBytes = 0;
+        _disk.Delete(_metadataPath);
         _disk.Delete(BytesPath);
     }
 
-    private bool IsWhole(SnapshotDescriptor snapshot)
+    private bool IsIntact(SnapshotDescriptor snapshot)
     {
         _file ??= _disk.Open(BytesPath, create: false);
         try
@@ -142,10 +142,10 @@ internal sealed class SnapshotReception
     /// </summary>
     private void Rewrite(IDiskFile file)
     {
-        var buffer = new byte[_takenUp == 0 ? 0 : SnapshotFormat.ChunkBytes];
-        for (ulong offset = 0; offset < _takenUp;)
+        var buffer = new byte[_resumedBytes == 0 ? 0 : SnapshotFormat.ChunkBytes];
+        for (ulong offset = 0; offset < _resumedBytes;)
         {
-            var left = (int)Math.Min((ulong)buffer.Length, _takenUp - offset);
+            var left = (int)Math.Min((ulong)buffer.Length, _resumedBytes - offset);
             var count = file.Read(buffer.AsSpan(0, left), (long)offset);
             if (count == 0)
             {
@@ -156,15 +156,15 @@ internal sealed class SnapshotReception
             offset += (ulong)count;
         }
 
-        _takenUp = 0;
+        _resumedBytes = 0;
     }
 
     private void Start(SnapshotDescriptor snapshot)
     {
-        using (var note = _disk.Open(_notePath, create: true))
+        using (var meta = _disk.Open(_metadataPath, create: true))
         {
-            note.SetLength(0);
-            note.Write(SnapshotFormat.WriteNote(_group, snapshot), 0);
+            meta.SetLength(0);
+            meta.Write(SnapshotFormat.WriteMetadata(_group, snapshot), 0);
         }
 
         _file = _disk.Open(BytesPath, create: true);
@@ -172,17 +172,17 @@ internal sealed class SnapshotReception
         _snapshot = snapshot;
     }
 
-    private bool TryTakeUp()
+    private bool TryResume()
     {
-        if (!_disk.Exists(_notePath) || !_disk.Exists(BytesPath))
+        if (!_disk.Exists(_metadataPath) || !_disk.Exists(BytesPath))
         {
             return false;
         }
 
-        using (var note = _disk.Open(_notePath, create: false))
+        using (var meta = _disk.Open(_metadataPath, create: false))
         {
-            var bytes = new byte[SnapshotFormat.NoteBytesMax];
-            if (!SnapshotFormat.TryReadNote(bytes.AsSpan(0, note.Read(bytes, 0)), _group, out _snapshot))
+            var bytes = new byte[SnapshotFormat.MetadataBytesMax];
+            if (!SnapshotFormat.TryReadMetadata(bytes.AsSpan(0, meta.Read(bytes, 0)), _group, out _snapshot))
             {
                 return false;
             }
@@ -190,7 +190,7 @@ internal sealed class SnapshotReception
 
         _file = _disk.Open(BytesPath, create: false);
         _length = (ulong)_file.Length;
-        _takenUp = _length;
+        _resumedBytes = _length;
         _file.Read(_start, 0);
         return _length <= _snapshot.Length;
     }

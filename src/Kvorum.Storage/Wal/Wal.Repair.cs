@@ -52,7 +52,7 @@ public sealed partial class Wal
     /// <returns>Null if records may be missing from the log's end.</returns>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static BrokenLog? ReadBroken(IDisk disk, string directory, WalOptions options, GroupId group) =>
-        new WalRuns(disk, new WalFiles(disk, directory, options), options, group).Read();
+        new WalIntactRanges(disk, new WalFiles(disk, directory, options), options, group).Read();
 
     private static void DeleteAll(IDisk disk, string directory)
     {

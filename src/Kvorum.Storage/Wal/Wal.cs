@@ -31,10 +31,10 @@ public sealed partial class Wal : IDisposable
     private readonly List<WalSegment> _segments;
 
     /// <summary>The groups whose records in the current batch are not yet followed by their term and vote.</summary>
-    private readonly List<GroupId> _unstated = [];
+    private readonly List<GroupId> _needsHardState = [];
     private long _segmentBytes;
     private ulong _deletable;
-    private bool _isClosedInOrder;
+    private bool _isClosedCleanly;
     private bool _isPartlyWritten;
     private bool _isDisposed;
     private volatile Exception? _failure;
@@ -60,7 +60,7 @@ public sealed partial class Wal : IDisposable
         else
         {
             var newest = recovery.Scans[^1];
-            _isClosedInOrder = newest.Last?.Type == WalRecordType.Closed;
+            _isClosedCleanly = newest.Last?.Type == WalRecordType.Closed;
             _batch = new WalBatch(
                 options,
                 new WalPart(
@@ -78,7 +78,7 @@ public sealed partial class Wal : IDisposable
     /// The bytes that can be appended without allocating a segment, including the preallocated spare. Read it on the
     /// writer's thread.
     /// </summary>
-    public long BytesAvailable => Math.Max(0, _batch.Room) + _files.SpareBytes;
+    public long BytesAvailable => Math.Max(0, _batch.FreeBytes) + _files.SpareBytes;
 
     /// <summary>Whether <see cref="PrepareNextSegment"/> has work to do.</summary>
     public bool NeedsNextSegment => _files.NeedsSpare;
@@ -130,7 +130,7 @@ public sealed partial class Wal : IDisposable
         WalBodies.Write(_batch.Begin(WalBodies.HardStateBytes), state);
         _batch.Finish(WalRecordType.HardState, group, WalBodies.HardStateBytes);
         GroupOf(group).HardState = state;
-        _unstated.Remove(group);
+        _needsHardState.Remove(group);
     }
 
     /// <summary>
@@ -144,7 +144,7 @@ public sealed partial class Wal : IDisposable
         var state = GroupOf(group);
         state.LogStart = logStart;
         state.End = logStart.Index;
-        NoteUnstated(group);
+        RequireHardState(group);
     }
 
     /// <summary>
@@ -176,7 +176,7 @@ public sealed partial class Wal : IDisposable
             entries = entries[count..];
         }
 
-        NoteUnstated(group);
+        RequireHardState(group);
     }
 
     /// <summary>Writes and syncs everything buffered. When it returns, all of it survives a power failure.</summary>
@@ -225,7 +225,7 @@ public sealed partial class Wal : IDisposable
 
         Sync(); // Only durable records are in the index, which decides what is still needed.
         state.LogStart = kept;
-        _index.Cut(group, kept.Index);
+        _index.Truncate(group, kept.Index);
         var lowest = _segments[0].Sequence;
         var needed = _index.LowestSegment(otherwise: _segments[^1].Sequence);
         if (needed > lowest)
@@ -339,7 +339,7 @@ public sealed partial class Wal : IDisposable
 
         Publish();
         _isPartlyWritten = false;
-        _isClosedInOrder = false;
+        _isClosedCleanly = false;
         _batch.Restart();
     }
 
@@ -385,14 +385,14 @@ public sealed partial class Wal : IDisposable
         WalBodies.WriteCheckpoint(
             _batch.Begin(WalBodies.CheckpointBytes), state.HardState, state.LogStart, firstSegment);
         _batch.Finish(WalRecordType.Checkpoint, group, WalBodies.CheckpointBytes);
-        _unstated.Remove(group);
+        _needsHardState.Remove(group);
     }
 
-    private void NoteUnstated(GroupId group)
+    private void RequireHardState(GroupId group)
     {
-        if (!_unstated.Contains(group))
+        if (!_needsHardState.Contains(group))
         {
-            _unstated.Add(group);
+            _needsHardState.Add(group);
         }
     }
 
@@ -402,7 +402,7 @@ public sealed partial class Wal : IDisposable
     /// </summary>
     private void RepeatHardStates()
     {
-        foreach (var group in _unstated)
+        foreach (var group in _needsHardState)
         {
             const int RecordBytes = WalRecordHeader.Bytes + WalBodies.HardStateBytes;
             if (_batch.Length <= WalBatch.BytesMax - WalRecordHeader.Pad(RecordBytes))
@@ -412,7 +412,7 @@ public sealed partial class Wal : IDisposable
             }
         }
 
-        _unstated.Clear();
+        _needsHardState.Clear();
     }
 
     private void Publish()
@@ -477,15 +477,15 @@ public sealed partial class Wal : IDisposable
 
     private void MarkClosed()
     {
-        if (_failure is not null || _isClosedInOrder || _isPartlyWritten)
+        if (_failure is not null || _isClosedCleanly || _isPartlyWritten)
         {
             return;
         }
 
         _batch.Abandon();
         _deletable = 0; // The checkpoint that allows a deletion may have been in the batch.
-        _unstated.Clear();
-        if (_batch.Room >= WalRecordHeader.Bytes)
+        _needsHardState.Clear();
+        if (_batch.FreeBytes >= WalRecordHeader.Bytes)
         {
             _batch.Begin(0);
             _batch.Finish(WalRecordType.Closed, default, 0);

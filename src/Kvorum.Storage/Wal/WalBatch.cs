@@ -44,7 +44,7 @@ internal sealed class WalBatch
     public ReadOnlySpan<byte> BytesOf(WalPart part) => _buffer.AsSpan(part.BufferStart, part.Length);
 
     /// <summary>The bytes left for records in the batch's last segment.</summary>
-    public long Room => _parts[^1].Room;
+    public long FreeBytes => _parts[^1].FreeBytes;
 
     /// <summary>Reserves a record; the caller fills the returned body and then calls <see cref="Finish"/>.</summary>
     public Span<byte> Begin(int bodyBytes)
@@ -60,7 +60,7 @@ internal sealed class WalBatch
             throw new InvalidOperationException($"More than {BytesMax} bytes are waiting for a sync.");
         }
 
-        if (padded > _parts[^1].Room)
+        if (padded > _parts[^1].FreeBytes)
         {
             _parts.Add(NextSegment(padded));
         }
@@ -184,7 +184,7 @@ internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset
     /// <summary>
     /// The bytes left for records, excluding the space reserved for the record that seals the segment.
     /// </summary>
-    public long Room => SegmentBytes - End - WalRecordHeader.Bytes;
+    public long FreeBytes => SegmentBytes - End - WalRecordHeader.Bytes;
 }
 
 /// <summary>A record of the batch that requires an update of the index.</summary>

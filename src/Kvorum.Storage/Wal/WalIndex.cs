@@ -27,11 +27,11 @@ internal sealed class WalIndex
     }
 
     /// <summary>Removes the entries up to <paramref name="kept"/>.</summary>
-    public void Cut(GroupId group, LogIndex kept)
+    public void Truncate(GroupId group, LogIndex kept)
     {
         lock (_gate)
         {
-            Of(group).Cut(kept);
+            Of(group).Truncate(kept);
         }
     }
 

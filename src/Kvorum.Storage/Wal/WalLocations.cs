@@ -68,7 +68,7 @@ internal sealed class WalLocations
     public void Clear() => _items.Clear();
 
     /// <summary>Removes the entries up to <paramref name="kept"/>.</summary>
-    public void Cut(LogIndex kept)
+    public void Truncate(LogIndex kept)
     {
         _items.RemoveAll(item => item.Last <= kept);
         First = LogIndex.Max(First, kept.Next);
@@ -103,12 +103,12 @@ internal sealed class WalLocations
 
         public int Count { get; } = locations.Count;
 
-        public LogEntry this[int place]
+        public LogEntry this[int position]
         {
             get
             {
-                ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)place, (uint)Count);
-                var index = locations.First.Plus((ulong)place);
+                ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)position, (uint)Count);
+                var index = locations.First.Plus((ulong)position);
                 if (_read.Count == 0 || index < _read[0].Index || index > _read[^1].Index)
                 {
                     _read = Read(locations.Items[locations.Find(index)], buffer: null);

@@ -46,11 +46,11 @@ internal static class WalReader
         for (var offset = location.Offset; entries.Count < location.Count;)
         {
             var next = location.First.Plus((ulong)entries.Count);
-            var isWhole = WalRecordHeader.TryRead(rest.Span, location.Segment.Sequence, offset, out var head)
+            var isIntact = WalRecordHeader.TryRead(rest.Span, location.Segment.Sequence, offset, out var head)
                 && head.Matches(location.Segment.Salt, rest.Span)
                 && (head.Type != WalRecordType.Entries || head.Group != group
                     || WalEntries.TryDecode(rest[WalRecordHeader.Bytes..head.Length], next, head.Count, entries));
-            if (!isWhole)
+            if (!isIntact)
             {
                 throw new WalCorruptException(file.Path, offset, $"the record with entry {next}", "damage");
             }

@@ -103,7 +103,7 @@ public sealed class WalRemains
             if (follows)
             {
                 var count = (int)end.CountSince(last.Index.Next);
-                found = found.Concat(Enumerable.Range(next, count).Select(place => entries[place]));
+                found = found.Concat(Enumerable.Range(next, count).Select(position => entries[position]));
                 last = entries[next + count - 1].Id;
             }
         }
@@ -138,7 +138,7 @@ public sealed class WalRemains
         for (var offset = scan.End; offset < scan.FindWritten() && !scan.IsSealed;)
         {
             cancel.ThrowIfCancellationRequested();
-            if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
+            if (!scan.TryReadAt(offset, out var record) || !scan.IsIntact(record))
             {
                 offset += WalRecordHeader.Alignment;
                 continue;

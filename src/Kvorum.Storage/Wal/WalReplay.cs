@@ -10,17 +10,17 @@ namespace Kvorum.Storage;
 /// </remarks>
 internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex index, ulong firstSegment)
 {
-    private bool _isWhole = firstSegment == 1;
+    private bool _isComplete = firstSegment == 1;
 
     /// <summary>Whether the replayed state is complete, with nothing missing before it.</summary>
-    public bool IsWhole => _isWhole;
+    public bool IsComplete => _isComplete;
 
     /// <summary>Replays the records that the scan found intact.</summary>
     public void Add(WalScan scan)
     {
         for (long offset = WalSegmentHeader.Bytes; offset < scan.End;)
         {
-            if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
+            if (!scan.TryReadAt(offset, out var record) || !scan.IsIntact(record))
             {
                 throw new WalCorruptException(scan.Segment.File.Path, offset, "the record just read here", "damage");
             }
@@ -53,7 +53,7 @@ internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex inde
     private bool TryAddEntries(WalSegment segment, in WalRecordHeader record, ReadOnlyMemory<byte> body)
     {
         var (group, list) = Of(record.Group);
-        if (record.First <= group.LogStart.Index || (_isWhole && record.First > group.End.Next))
+        if (record.First <= group.LogStart.Index || (_isComplete && record.First > group.End.Next))
         {
             return false;
         }
@@ -104,26 +104,26 @@ internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex inde
 
         var (group, list) = Of(record.Group);
         var (state, logStart, first) = WalBodies.ReadCheckpoint(body);
-        if (_isWhole && (logStart.Index < group.LogStart.Index || logStart.Index > group.End))
+        if (_isComplete && (logStart.Index < group.LogStart.Index || logStart.Index > group.End))
         {
             return false;
         }
 
-        list.Cut(logStart.Index);
+        list.Truncate(logStart.Index);
         group.HardState = state;
         group.LogStart = logStart;
         group.End = LogIndex.Max(group.End, logStart.Index);
-        if (!_isWhole && first == firstSegment)
+        if (!_isComplete && first == firstSegment)
         {
-            _isWhole = true;
-            return AreAllWhole();
+            _isComplete = true;
+            return AreAllComplete();
         }
 
         return true;
     }
 
     /// <summary>Whether every group's entries follow its log start: nothing that is still needed was deleted.</summary>
-    private bool AreAllWhole()
+    private bool AreAllComplete()
     {
         foreach (var (id, group) in groups)
         {

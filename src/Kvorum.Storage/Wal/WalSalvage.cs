@@ -53,7 +53,7 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
             {
                 Walk(scan);
                 isPrefix = isPrefix && TryReplay(replay, scan);
-                See(scan);
+                Observe(scan);
                 scan.Segment.Retire();
                 last = scan;
             }
@@ -61,8 +61,11 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
 
         var entries = _index.Of(group).ToEntries(disk, group);
         return _groups.TryGetValue(group.Value, out var found)
-            ? new SalvagedLog(_hardState, replay.IsWhole, found.LogStart, entries, _lastSeen)
-            : SalvagedLog.Nothing with { HardState = _hardState, IsStartKnown = replay.IsWhole, LastSeen = _lastSeen };
+            ? new SalvagedLog(_hardState, replay.IsComplete, found.LogStart, entries, _lastSeen)
+            : SalvagedLog.Nothing with
+            {
+                HardState = _hardState, IsStartKnown = replay.IsComplete, LastSeen = _lastSeen,
+            };
     }
 
     private static bool Follows(WalScan? last, in WalSegmentHeader header) =>
@@ -98,11 +101,11 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
     /// <summary>
     /// Updates the highest term and index from every intact record of the segment, even after corruption.
     /// </summary>
-    private void See(WalScan scan)
+    private void Observe(WalScan scan)
     {
         for (var offset = WalSegmentHeader.Bytes; offset < scan.FindWritten();)
         {
-            if (!scan.TryReadAt(offset, out var record) || !scan.IsWhole(record))
+            if (!scan.TryReadAt(offset, out var record) || !scan.IsIntact(record))
             {
                 offset += WalRecordHeader.Alignment;
                 continue;
@@ -110,23 +113,23 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
 
             if (record.Group == group)
             {
-                See(record, scan.BodyOf(record));
+                Observe(record, scan.BodyOf(record));
             }
 
             offset += record.PaddedLength;
         }
     }
 
-    private void See(in WalRecordHeader record, ReadOnlyMemory<byte> body)
+    private void Observe(in WalRecordHeader record, ReadOnlyMemory<byte> body)
     {
         switch (record.Type)
         {
             case WalRecordType.HardState when body.Length == WalBodies.HardStateBytes:
-                See(WalBodies.ReadHardState(body.Span));
+                Observe(WalBodies.ReadHardState(body.Span));
                 break;
             case WalRecordType.Checkpoint when body.Length == WalBodies.CheckpointBytes:
                 var (state, logStart, _) = WalBodies.ReadCheckpoint(body.Span);
-                See(state);
+                Observe(state);
                 _lastSeen = LogIndex.Max(_lastSeen, logStart.Index);
                 break;
             case WalRecordType.Reset when body.Length == WalBodies.ResetBytes:
@@ -137,14 +140,14 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
                 if (WalEntries.TryDecode(body, record.First, record.Count, _decoded))
                 {
                     _lastSeen = LogIndex.Max(_lastSeen, _decoded[^1].Index);
-                    See(new HardState(_decoded[^1].Term, null));
+                    Observe(new HardState(_decoded[^1].Term, null));
                 }
 
                 break;
         }
     }
 
-    private void See(HardState state)
+    private void Observe(HardState state)
     {
         if (state.Term > _hardState.Term || (state.Term == _hardState.Term && state.VotedFor is not null))
         {

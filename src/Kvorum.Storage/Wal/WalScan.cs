@@ -47,12 +47,12 @@ internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWi
     }
 
     /// <summary>
-    /// Reads a record header that is valid for this offset. <see cref="IsWhole"/> verifies the checksum.
+    /// Reads a record header that is valid for this offset. <see cref="IsIntact"/> verifies the checksum.
     /// </summary>
     public bool TryReadAt(long offset, out WalRecordHeader record) => WalRecordHeader.TryRead(
         Read(offset, WalRecordHeader.Bytes).Span, segment.Size - offset, segment.Sequence, (uint)offset, out record);
 
-    public bool IsWhole(in WalRecordHeader record) =>
+    public bool IsIntact(in WalRecordHeader record) =>
         record.Matches(segment.Salt, Read(record.Offset, record.PaddedLength).Span);
 
     /// <summary>Returns a record's body, which is valid until the next read.</summary>

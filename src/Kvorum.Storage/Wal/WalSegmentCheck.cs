@@ -38,7 +38,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     /// <exception cref="WalCorruptException">An intact record is not linked to its predecessor.</exception>
     public void Walk()
     {
-        while (scan.TryReadAt(scan.End, out var record) && scan.IsWhole(record))
+        while (scan.TryReadAt(scan.End, out var record) && scan.IsIntact(record))
         {
             if (record.Previous != scan.Chain)
             {
@@ -92,7 +92,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
             }
 
             budget -= record.PaddedLength;
-            if (budget < 0 || scan.IsWhole(record))
+            if (budget < 0 || scan.IsIntact(record))
             {
                 throw new WalCorruptException(
                     Path, scan.End, "a whole record, because it had been synced before a later one was written",

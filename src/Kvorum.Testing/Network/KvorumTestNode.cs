@@ -13,13 +13,13 @@ public sealed class KvorumTestNode
     private volatile KvorumServer? _server;
     private bool _isOnNetwork;
 
-    internal KvorumTestNode(int index, string name, string dataPath, Uri clientUrl, PeerDoor door)
+    internal KvorumTestNode(int index, string name, string dataPath, Uri clientUrl, PeerProxy proxy)
     {
         Index = index;
         Name = name;
         DataPath = dataPath;
         ClientUrl = clientUrl;
-        Door = door;
+        Proxy = proxy;
         Kvorum = new GatedKvorum(() => _gate ?? throw new NodeNotStartedException(name));
         ClientOptions = InProcessListener.ClientOptions(cancel =>
             _server?.InProcess.ConnectAsync(cancel) ?? throw new IOException($"Node {name} is not running."));
@@ -50,7 +50,7 @@ public sealed class KvorumTestNode
 
     internal int Index { get; }
 
-    internal PeerDoor Door { get; }
+    internal PeerProxy Proxy { get; }
 
     /// <summary>
     /// Whether the node can reach its peers: from just before it starts until it has stopped or is killed.
@@ -65,7 +65,7 @@ public sealed class KvorumTestNode
 
     internal void Begin(KvorumServer server)
     {
-        Door.Port = server.PeerUrls[0].Port;
+        Proxy.Port = server.PeerUrls[0].Port;
         _gate = server.Context.Gate;
         _server = server;
     }
@@ -83,6 +83,6 @@ public sealed class KvorumTestNode
     internal void LeaveNetwork()
     {
         IsOnNetwork = false;
-        Door.Port = 0;
+        Proxy.Port = 0;
     }
 }

@@ -6,9 +6,9 @@ internal sealed class TestLink(int seed, int from, int to)
     private readonly Lock _lock = new();
 
     /// <summary>Each link has its own random generator, so that traffic on other links does not affect it.</summary>
-    private readonly Random _chance = new(unchecked((seed * 397) ^ ((from * 31) + to)));
+    private readonly Random _random = new(unchecked((seed * 397) ^ ((from * 31) + to)));
 
-    private readonly HashSet<Passage> _passages = [];
+    private readonly HashSet<ProxiedConnection> _connections = [];
     private LinkFaults _faults = LinkFaults.None;
     private bool _isCut;
 
@@ -31,7 +31,7 @@ internal sealed class TestLink(int seed, int from, int to)
         }
     }
 
-    /// <summary>Closes the open connections, and rejects new ones until <see cref="Mend"/> is called.</summary>
+    /// <summary>Closes the open connections, and rejects new ones until <see cref="Heal"/> is called.</summary>
     public void Cut()
     {
         lock (_lock)
@@ -45,19 +45,19 @@ internal sealed class TestLink(int seed, int from, int to)
     /// <summary>Closes the open connections, without blocking new ones.</summary>
     public void Disconnect()
     {
-        Passage[] passages;
+        ProxiedConnection[] connections;
         lock (_lock)
         {
-            passages = [.. _passages];
+            connections = [.. _connections];
         }
 
-        foreach (var passage in passages)
+        foreach (var connection in connections)
         {
-            passage.Close();
+            connection.Close();
         }
     }
 
-    public void Mend()
+    public void Heal()
     {
         lock (_lock)
         {
@@ -67,19 +67,19 @@ internal sealed class TestLink(int seed, int from, int to)
     }
 
     /// <returns>False when the link is cut.</returns>
-    public bool TryEnter(Passage passage)
+    public bool TryEnter(ProxiedConnection connection)
     {
         lock (_lock)
         {
-            return !_isCut && _passages.Add(passage);
+            return !_isCut && _connections.Add(connection);
         }
     }
 
-    public void Leave(Passage passage)
+    public void Leave(ProxiedConnection connection)
     {
         lock (_lock)
         {
-            _passages.Remove(passage);
+            _connections.Remove(connection);
         }
     }
 
@@ -87,12 +87,12 @@ internal sealed class TestLink(int seed, int from, int to)
     /// Returns the next message's delay, or null if it is lost. It always draws two random numbers, so that a link's
     /// n-th message gets the same numbers in every run of a seed.
     /// </summary>
-    public TimeSpan? Draw()
+    public TimeSpan? NextDelay()
     {
         lock (_lock)
         {
-            var loss = _chance.NextDouble();
-            var delay = _chance.NextDouble();
+            var loss = _random.NextDouble();
+            var delay = _random.NextDouble();
             return loss < _faults.LossRate
                 ? null
                 : _faults.DelayMin + ((_faults.DelayMax - _faults.DelayMin) * delay);

@@ -29,7 +29,7 @@ internal sealed class TestNetwork : IAsyncDisposable
             _ids[index] = ServerIdentity.NodeId(Token, name);
             _nodes[index] = new KvorumTestNode(
                 index, name, Path.Combine(directory.FullName, name), new Uri($"http://127.0.0.1:{ports[index]}"),
-                new PeerDoor(id => LinkFrom(id, to)));
+                new PeerProxy(id => LinkFrom(id, to)));
         }
     }
 
@@ -59,7 +59,7 @@ internal sealed class TestNetwork : IAsyncDisposable
     {
         foreach (var node in _nodes)
         {
-            await node.Door.DisposeAsync().ConfigureAwait(false);
+            await node.Proxy.DisposeAsync().ConfigureAwait(false);
         }
     }
 

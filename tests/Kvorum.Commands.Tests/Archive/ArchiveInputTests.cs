@@ -46,7 +46,7 @@ public sealed class ArchiveInputTests
     [InlineData("@1893594605.25", "2030-01-02T14:30:05.25Z")]
     [InlineData("@1893594605250", "2030-01-02T14:30:05.25Z")]
     public void Times_are_read_as_people_type_them(string text, string expected) => Assert.Equal(
-        new Moment(Time: DateTimeOffset.Parse(expected, CultureInfo.InvariantCulture).ToUnixTimeMilliseconds()),
+        new PointInTime(Time: DateTimeOffset.Parse(expected, CultureInfo.InvariantCulture).ToUnixTimeMilliseconds()),
         Parse(text));
 
     [Theory]
@@ -55,7 +55,8 @@ public sealed class ArchiveInputTests
     [InlineData("1893594605", 1893594605L)]
     [InlineData("Now", null)]
     [InlineData("latest", null)]
-    public void A_number_is_a_revision(string text, long? revision) => Assert.Equal(new Moment(revision), Parse(text));
+    public void A_number_is_a_revision(string text, long? revision) =>
+        Assert.Equal(new PointInTime(revision), Parse(text));
 
     [Theory]
     [InlineData("2030-10-27 02:30", "an offset such as +01:00")]
@@ -88,9 +89,9 @@ public sealed class ArchiveInputTests
 
         Assert.All(["9:30", "2030-01-02", "yesterday 2pm", "9:30 EST"], text => Assert.Contains(
             $"TZ={variable} names no installed zone",
-            Assert.Throws<UsageException>(() => Moment.Parse("--at", text, clock, variable)).Message));
+            Assert.Throws<UsageException>(() => PointInTime.Parse("--at", text, clock, variable)).Message));
         Assert.All(["9:30 UTC", "10:30+01:00", "30m ago"], text =>
-            Assert.Equal(Parse("11:30"), Moment.Parse("--at", text, clock, variable)));
+            Assert.Equal(Parse("11:30"), PointInTime.Parse("--at", text, clock, variable)));
     }
 
     [Theory]
@@ -100,7 +101,7 @@ public sealed class ArchiveInputTests
     [InlineData("Etc/UTC")]
     [InlineData(":/etc/localtime")]
     public void UTC_needs_no_zone_file(string? variable) =>
-        Assert.Equal(Parse("11:30"), Moment.Parse("--at", "9:30", new FallbackClock(), variable));
+        Assert.Equal(Parse("11:30"), PointInTime.Parse("--at", "9:30", new FallbackClock(), variable));
 
     [Fact]
     public void A_key_is_the_same_however_it_was_saved_and_a_bad_one_is_not_shown()
@@ -208,7 +209,7 @@ public sealed class ArchiveInputTests
         Assert.Contains(isAccepted ? "accepted" : "--archive-interval: expected", failure?.Message ?? "accepted");
     }
 
-    private static Moment Parse(string text) => Moment.Parse("--at", text, new BerlinClock());
+    private static PointInTime Parse(string text) => PointInTime.Parse("--at", text, new BerlinClock());
 
     private sealed class FallbackClock : TimeProvider
     {

@@ -27,10 +27,11 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         await _node.PutAsync("key", "last");
 
         Assert.Equal(
-            Enumerable.Range(0, 20).Select(i => $"{i}"), times.Select(t => _node.Restore(new Moment(Time: t))));
-        Assert.Matches("after the end.* nearest moment .* revision 22 at", Refusal(new Moment(Time: Now + 60_000)));
-        Assert.Matches("before the oldest.* nearest moment .* revision 1 at", Refusal(new Moment(Time: 5)));
-        Assert.Contains("write @1900000000 for a Unix time", Refusal(new Moment(1_900_000_000)));
+            Enumerable.Range(0, 20).Select(i => $"{i}"), times.Select(t => _node.Restore(new PointInTime(Time: t))));
+        Assert.Matches(
+            "after the end.* nearest moment .* revision 22 at", Refusal(new PointInTime(Time: Now + 60_000)));
+        Assert.Matches("before the oldest.* nearest moment .* revision 1 at", Refusal(new PointInTime(Time: 5)));
+        Assert.Contains("write @1900000000 for a Unix time", Refusal(new PointInTime(1_900_000_000)));
     }
 
     [Theory]
@@ -55,7 +56,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         await _node.StopAsync();
 
         var options = _node.Options() with { DataPath = _node.Folder.At("restored") };
-        using (var export = ArchiveExport.Create(_node.Source(), new Moment(revision), options, Cancel))
+        using (var export = ArchiveExport.Create(_node.Source(), new PointInTime(revision), options, Cancel))
         {
             Server.EtcdImport.Run(options, export.FilePath);
         }
@@ -135,14 +136,15 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
             File.Delete(path);
         }
 
-        foreach (var moment in (Moment[])[new(), new(3), new(4)])
+        foreach (var moment in (PointInTime[])[new(), new(3), new(4)])
         {
             Assert.Contains(message, Refusal(moment));
             Assert.Contains("The nearest moment that can be restored is revision 2 at", Refusal(moment));
         }
 
-        var nearest = Moment.Parse("--at", Refusal(new Moment()).Split(' ')[^1].TrimEnd('.'), TimeProvider.System);
-        Assert.Equal(("2", "2"), (_node.Restore(nearest), _node.Restore(new Moment(2))));
+        var nearest = PointInTime.Parse(
+            "--at", Refusal(new PointInTime()).Split(' ')[^1].TrimEnd('.'), TimeProvider.System);
+        Assert.Equal(("2", "2"), (_node.Restore(nearest), _node.Restore(new PointInTime(2))));
         Assert.Contains(message, Assert.Single(_node.Verify()));
     }
 
@@ -156,7 +158,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var name = _node.Survey()[0].Periods[0].Fulls[^1].Name;
         File.WriteAllBytes(Path.Combine(_node.Root, name), File.ReadAllBytes(Path.Combine(_node.Root, name))[..60]);
 
-        Assert.Equal("kept", _node.Restore(new Moment()));
+        Assert.Equal("kept", _node.Restore(new PointInTime()));
         Assert.StartsWith($"{name} is cut short", Assert.Single(_node.Verify()));
     }
 
@@ -170,14 +172,14 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         await _node.PutAsync("key", "top-secret");
         await _node.StopAsync();
 
-        Assert.Equal("top-secret", _node.Restore(new Moment(), key));
+        Assert.Equal("top-secret", _node.Restore(new PointInTime(), key));
         Assert.Equal(-1, File.ReadAllBytes(_node.PathOf(2)).AsSpan().IndexOf("top-secret"u8));
-        Assert.EndsWith("is encrypted: pass its key with --archive-key-file.", Refusal(new Moment()));
-        Assert.EndsWith("another key than that of --archive-key-file.", Refusal(new Moment(), other));
+        Assert.EndsWith("is encrypted: pass its key with --archive-key-file.", Refusal(new PointInTime()));
+        Assert.EndsWith("another key than that of --archive-key-file.", Refusal(new PointInTime(), other));
 
         await _node.StartAsync(_node.Options() with { ArchiveKeyPath = other });
         Assert.Equal(2, _node.Survey().Count);
-        Assert.Equal("top-secret", _node.Restore(new Moment(), other));
+        Assert.Equal("top-secret", _node.Restore(new PointInTime(), other));
     }
 
     [Fact]
@@ -193,7 +195,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         await _node.StopAsync();
         var (period, store) = (_node.Survey()[0].Periods[0], _node.Source().Store);
         var third = period.Timeline.LogFrom(0, Cancel).First(file => file.Revision == 3);
-        var end = new Moment(Time: period.EndTime);
+        var end = new PointInTime(Time: period.EndTime);
 
         store.Put((period.Start with { Time = Now + 86_400_000 }).Name, Stream.Null, Cancel);
         Assert.Equal("4", _node.Restore(end));
@@ -204,7 +206,7 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         File.Delete(Directory.GetFiles(_node.Root, "*-r3.log", SearchOption.AllDirectories).Single(IsEmpty));
         store.Put((third with { After = third.Last, Time = Now + 3_600_000 }).Name, Stream.Null, Cancel);
         Assert.Matches("clock went back .* between revisions 3 and 4", Refusal(end));
-        Assert.Equal(("3", "4"), (_node.Restore(new Moment(Time: third.Time)), _node.Restore(new Moment(4))));
+        Assert.Equal(("3", "4"), (_node.Restore(new PointInTime(Time: third.Time)), _node.Restore(new PointInTime(4))));
 
         static bool IsEmpty(string path) => new FileInfo(path).Length == 0;
     }
@@ -232,12 +234,12 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var log = Put(ArchiveFileKind.Log, 1, 5);
         Put(ArchiveFileKind.Full, 8, 8);
         Assert.Empty(_node.Survey().SelectMany(ArchiveSource.ProblemsOf));
-        Assert.Contains("the archived log ends before the next full backup", Refusal(new Moment(6)));
+        Assert.Contains("the archived log ends before the next full backup", Refusal(new PointInTime(6)));
 
         Put(ArchiveFileKind.Gap, 5, 12);
         Put(ArchiveFileKind.Full, 12, 12);
         Assert.Empty(_node.Survey().SelectMany(ArchiveSource.ProblemsOf));
-        Assert.Contains("the log was compacted", Refusal(new Moment(6)));
+        Assert.Contains("the log was compacted", Refusal(new PointInTime(6)));
 
         timeline.Store.Delete(log, Cancel);
         Assert.StartsWith("A file is missing", Assert.Single(_node.Survey().SelectMany(ArchiveSource.ProblemsOf)));
@@ -258,9 +260,9 @@ public sealed class ArchiveReadingTests : IAsyncDisposable
         var folder = Repository.At("tests/Kvorum.Commands.Tests/Archive/Version1");
         using var source = ArchiveSource.Open(folder, Path.Combine(folder, "key.txt"), timeline: null);
 
-        Assert.Equal(("one", "two"), (Restore(source, new Moment(2)), Restore(source, new Moment())));
+        Assert.Equal(("one", "two"), (Restore(source, new PointInTime(2)), Restore(source, new PointInTime())));
     }
 
-    private string Refusal(Moment moment, string? key = null) =>
+    private string Refusal(PointInTime moment, string? key = null) =>
         Assert.Throws<ArchiveException>(() => _node.Restore(moment, key)).Message;
 }

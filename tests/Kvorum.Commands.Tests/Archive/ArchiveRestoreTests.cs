@@ -37,7 +37,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         await _node.LogArchivedAsync();
         await _node.StopAsync();
 
-        using var export = Export(new Moment(revision));
+        using var export = Export(new PointInTime(revision));
         Assert.True(EtcdSnapshot.Inspect(export.FilePath) is
         { Revision: 2, KeyCount: 1, LeaseCount: 1, UserCount: 1, IsAuthEnabled: true });
     }
@@ -74,7 +74,8 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         foreach (var revision in Enumerable.Range(2, 12))
         {
             using var scratch = ReplayEngine.Temporary(isOnDisk: false);
-            var (replay, moment) = (new ArchiveReplay(_node.Source(), scratch.Engine, Cancel), new Moment(revision));
+            var (replay, moment) =
+                (new ArchiveReplay(_node.Source(), scratch.Engine, Cancel), new PointInTime(revision));
             replay.Restore(_node.Source().Locate(moment, ArchiveSource.Find, Cancel), moment);
             using var capture = replay.State.Capture();
             var granted = commands.Zip(results)
@@ -93,7 +94,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
         var first = _node.Survey()[0].Timeline.Name;
 
         Assert.Equal(Step + 3, await RestoreAsync("first"));
-        Assert.Equal("first", _node.Restore(new Moment()));
+        Assert.Equal("first", _node.Restore(new PointInTime()));
         Assert.Equal((2 * Step) + 2, await RestoreAsync("second", "--at=2", $"--timeline={first}"));
     }
 
@@ -134,7 +135,7 @@ public sealed class ArchiveRestoreTests : IAsyncDisposable
     private static Task<int> InvokeAsync(params string[] arguments) =>
         CommandLine.Root().Parse(arguments).InvokeAsync(new() { EnableDefaultExceptionHandler = false }, Cancel);
 
-    private ArchiveExport Export(Moment moment) => ArchiveExport.Create(
+    private ArchiveExport Export(PointInTime moment) => ArchiveExport.Create(
         _node.Source(), moment, _node.Options() with { DataPath = _node.Folder.At("restored") }, Cancel);
 
     /// <summary>Restores under a new parent directory, and lets that cluster archive a write.</summary>

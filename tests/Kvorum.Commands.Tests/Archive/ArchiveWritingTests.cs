@@ -20,7 +20,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         await _node.PutAsync("key", "first");
         await _node.Client.PutAsync("key", "just before the stop", cancel: Cancel);
         await _node.StopAsync();
-        Assert.Equal("just before the stop", _node.Restore(new Moment()));
+        Assert.Equal("just before the stop", _node.Restore(new PointInTime()));
 
         await _node.StartAsync();
         await _node.PutAsync("key", "restarted");
@@ -35,10 +35,10 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
 
         Assert.Equal(
             [old.Timeline.ClusterId, old.Timeline.ClusterId], _node.Survey().Select(s => s.Timeline.ClusterId));
-        Assert.Equal("recreated", _node.Restore(new Moment(), timeline: _node.Survey()[1].Timeline.Name));
-        Assert.Contains("empty disk", Assert.Throws<ArchiveException>(() => _node.Restore(new Moment())).Message);
-        Assert.Contains("--timeline", Assert.Throws<ArchiveException>(() => _node.Restore(new Moment(2))).Message);
-        Assert.Equal("first", _node.Restore(new Moment(2), timeline: old.Timeline.Name));
+        Assert.Equal("recreated", _node.Restore(new PointInTime(), timeline: _node.Survey()[1].Timeline.Name));
+        Assert.Contains("empty disk", Assert.Throws<ArchiveException>(() => _node.Restore(new PointInTime())).Message);
+        Assert.Contains("--timeline", Assert.Throws<ArchiveException>(() => _node.Restore(new PointInTime(2))).Message);
+        Assert.Equal("first", _node.Restore(new PointInTime(2), timeline: old.Timeline.Name));
     }
 
     [Fact]
@@ -48,13 +48,14 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         await _node.PutAsync("key", "2");
         _node.Mount("empty");
         await _node.PutAsync("key", "3");
-        Assert.Equal("3", _node.Restore(new Moment()));
+        Assert.Equal("3", _node.Restore(new PointInTime()));
 
         _node.Mount("archive");
         await _node.PutAsync("key", "4");
         await _node.StopAsync();
 
-        Assert.Equal(["2", "3", "4"], Enumerable.Range(2, 3).Select(revision => _node.Restore(new Moment(revision))));
+        Assert.Equal(
+            ["2", "3", "4"], Enumerable.Range(2, 3).Select(revision => _node.Restore(new PointInTime(revision))));
     }
 
     [Fact]
@@ -80,10 +81,10 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         Assert.Equal((1, null), (_node.Status.Gaps, _node.Status.Problem));
         Assert.Equal(2, Assert.Single(_node.Status.Missing ?? []).After.Revision);
         Assert.Equal(53, _node.Status.Newest?.Revision);
-        Assert.Equal(("before", "after"), (_node.Restore(new Moment(2)), _node.Restore(new Moment())));
+        Assert.Equal(("before", "after"), (_node.Restore(new PointInTime(2)), _node.Restore(new PointInTime())));
         Assert.Matches(
             "gap after revision 2 .* compacted .* nearest moments .* revision 2 at .* and revision 52 at",
-            Assert.Throws<ArchiveException>(() => _node.Restore(new Moment(10))).Message);
+            Assert.Throws<ArchiveException>(() => _node.Restore(new PointInTime(10))).Message);
         Assert.Empty(_node.Verify());
     }
 
@@ -105,7 +106,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
 
         await _node.PutAsync("key", "last");
 
-        Assert.Equal((0, "last"), (_node.Status.Gaps, _node.Restore(new Moment())));
+        Assert.Equal((0, "last"), (_node.Status.Gaps, _node.Restore(new PointInTime())));
         Assert.Single(_node.Survey()[0].Periods);
     }
 
@@ -139,7 +140,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
         await Wait.UntilAsync("a full backup and a heartbeat", Wait.Usual, () =>
             _node.Survey()[0].Periods is [{ End.IsHeartbeat: true } period] && period.End.Time > period.Start.Time);
 
-        Assert.Equal("kept", _node.Restore(new Moment(Time: _node.Survey()[0].Periods[0].End.Time - 1)));
+        Assert.Equal("kept", _node.Restore(new PointInTime(Time: _node.Survey()[0].Periods[0].End.Time - 1)));
     }
 
     [Fact]
@@ -150,7 +151,7 @@ public sealed class ArchiveWritingTests : IAsyncDisposable
             await _node.PutAsync("key", $"{Guid.NewGuid()}") > 0 && _node.Survey()[0].Periods[0].Fulls.Count >= 4);
         await _node.StopAsync();
         var (before, store) = (_node.Survey()[0].Periods[0], _node.Source().Store);
-        var cutoff = new Moment(Time: before.Fulls[2].Time - 1);
+        var cutoff = new PointInTime(Time: before.Fulls[2].Time - 1);
         var expected = _node.Restore(cutoff);
         var expired = Timeline.Create(store, 7, 1_000);
         store.Put(new ArchiveFile(expired.FullFolder, ArchiveFileKind.Full, 1, 1, 1, 2_000).Name, Stream.Null, Cancel);

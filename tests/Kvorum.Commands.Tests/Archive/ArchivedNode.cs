@@ -93,10 +93,10 @@ internal sealed class ArchivedNode : IArchiveStore, IAsyncDisposable
             .Order(StringComparer.Ordinal).First();
 
     /// <summary>The value of "key" at a moment.</summary>
-    public string? Restore(Moment moment, string? keyPath = null, string? timeline = null) =>
+    public string? Restore(PointInTime moment, string? keyPath = null, string? timeline = null) =>
         Restore(Source(keyPath, timeline), moment);
 
-    public static string? Restore(ArchiveSource source, Moment moment)
+    public static string? Restore(ArchiveSource source, PointInTime moment)
     {
         using var engine = MemoryEngine.Create();
         var replay = new ArchiveReplay(source, engine, Cancel);

@@ -33,7 +33,7 @@ public sealed class ListingTests : IArchiveStore
     [InlineData(null, 300L)]
     public void A_moment_is_found_without_listing_the_whole_retention(long? revision, long? time)
     {
-        _archive.Locate(new Moment(revision, time), ArchiveSource.Find, ArchivedNode.Cancel);
+        _archive.Locate(new PointInTime(revision, time), ArchiveSource.Find, ArchivedNode.Cancel);
 
         Assert.InRange(_listings, 1, 35);
     }
@@ -48,7 +48,7 @@ public sealed class ListingTests : IArchiveStore
         _files.RemoveAll(file => random.Next(file.Kind is ArchiveFileKind.Full ? 5 : 80) == 0);
         var surveys = _archive.Survey(ArchivedNode.Cancel);
         var moments = Enumerable.Range(0, 25).Select(_ => random.Next(Files + 10))
-            .SelectMany(at => new Moment[] { new(Revision: at), new(Time: at) }).Append(new Moment());
+            .SelectMany(at => new PointInTime[] { new(Revision: at), new(Time: at) }).Append(new PointInTime());
 
         Assert.All(moments, moment => Assert.Equal(
             Record.Exception(() => ArchiveSource.Find(surveys, moment))?.Message,

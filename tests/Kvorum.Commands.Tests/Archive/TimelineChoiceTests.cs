@@ -37,11 +37,11 @@ public sealed class TimelineChoiceTests : IDisposable
     {
         var other = Add(cluster, from, to: 400, index, revision, writes);
 
-        Assert.All([new Moment(), new Moment(Time: 350)], moment => Assert.Matches(
+        Assert.All([new PointInTime(), new PointInTime(Time: 350)], moment => Assert.Matches(
             $"{reason}.*--timeline:\n  {_production}  revisions 5-505, from .*\n  {other}  revisions {revision}-",
             Assert.Throws<ArchiveException>(() => Find(moment)).Message));
-        Assert.Equal(_production, Find(new Moment(Time: 120)));
-        Assert.Equal(_production, Find(new Moment(30)));
+        Assert.Equal(_production, Find(new PointInTime(Time: 120)));
+        Assert.Equal(_production, Find(new PointInTime(30)));
     }
 
     [Theory]
@@ -53,7 +53,7 @@ public sealed class TimelineChoiceTests : IDisposable
     {
         var next = Add(cluster, from: 300, to: 400, index, revision, writes: 10);
 
-        Assert.Equal((next, next), (Find(new Moment()), Find(new Moment(Time: 350))));
+        Assert.Equal((next, next), (Find(new PointInTime()), Find(new PointInTime(Time: 350))));
     }
 
     [Fact]
@@ -61,10 +61,10 @@ public sealed class TimelineChoiceTests : IDisposable
     {
         Add(cluster: 1, from: 210, to: 220, index: 3, revision: 1, writes: 0);
         Add(cluster: 1, from: 230, to: 240, index: 3, revision: 1, writes: 0);
-        Assert.Throws<ArchiveException>(() => Find(new Moment()));
+        Assert.Throws<ArchiveException>(() => Find(new PointInTime()));
 
         var restored = Add(cluster: 2, from: 300, to: 400, index: 3, Bumped, writes: 10);
-        Assert.Equal((restored, Bumped + 10), (Find(new Moment()), _archive.HighestRevision(Cancel)));
+        Assert.Equal((restored, Bumped + 10), (Find(new PointInTime()), _archive.HighestRevision(Cancel)));
     }
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class TimelineChoiceTests : IDisposable
         Add(cluster: 2, from: 110, to: 201, index: 900, revision: 800, writes: 10);
         Add(cluster: 3, from: 300, to: 400, index: 3, Bumped, writes: 10);
 
-        Assert.Contains("at the same time", Assert.Throws<ArchiveException>(() => Find(new Moment())).Message);
+        Assert.Contains("at the same time", Assert.Throws<ArchiveException>(() => Find(new PointInTime())).Message);
     }
 
     [Fact]
@@ -88,7 +88,7 @@ public sealed class TimelineChoiceTests : IDisposable
         Assert.EndsWith($"name it with --timeline: {_production}.", refusal.Message);
     }
 
-    private string Find(Moment moment) => _archive.Locate(moment, ArchiveSource.Find, Cancel).Timeline.Name;
+    private string Find(PointInTime moment) => _archive.Locate(moment, ArchiveSource.Find, Cancel).Timeline.Name;
 
     private string Add(ulong cluster, long from, long to, ulong index, long revision, long writes)
     {

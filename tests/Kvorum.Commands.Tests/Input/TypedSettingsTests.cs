@@ -105,7 +105,7 @@ public sealed class TypedSettingsTests : IDisposable
         {
             File.WriteAllBytes(path, saved);
             var settings = new UpSettings(_directory.Path, null, null, false, "table");
-            Assert.Equal(new ClusterFile(3, 7, "t"), ClusterFile.OpenOrDraw(settings));
+            Assert.Equal(new ClusterFile(3, 7, "t"), ClusterFile.LoadOrCreate(settings));
         });
     }
 

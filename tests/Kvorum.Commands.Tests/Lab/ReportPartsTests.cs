@@ -68,7 +68,7 @@ public sealed class ReportPartsTests
         {
             Experiment = Experiment.All[7],
             Lasted = TimeSpan.FromSeconds(10),
-            Deeds = [new Deed(TimeSpan.FromSeconds(1), "The network is split.")],
+            Actions = [new ExperimentAction(TimeSpan.FromSeconds(1), "The network is split.")],
             Expectations = [new Expectation("One.", "two | <b>", IsMet: false)],
             Figures = [("Longest write outage", "1.2 s")],
             Splits = [new Split(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5), [["n1"], ["n<2>"]])],
@@ -109,10 +109,10 @@ public sealed class ReportPartsTests
     }
 
     [Theory]
-    [InlineData("""{"lab":"kill","node":"n3"}""", OwnerAction.Kill, null)]
-    [InlineData("""{"lab":"resume","node":"n3","owner":"page"}""", OwnerAction.Resume, "page")]
-    internal void What_a_node_asks_its_owner_for_is_understood(string line, OwnerAction action, string? owner) =>
-        Assert.Equal(new OwnerRequest(action, "n3", "n1", owner), OwnerRequest.Parse(line, "n1"));
+    [InlineData("""{"lab":"kill","node":"n3"}""", SupervisorAction.Kill, null)]
+    [InlineData("""{"lab":"resume","node":"n3","owner":"page"}""", SupervisorAction.Resume, "page")]
+    internal void What_a_node_asks_its_owner_for_is_understood(string line, SupervisorAction action, string? owner) =>
+        Assert.Equal(new SupervisorRequest(action, "n3", "n1", owner), SupervisorRequest.Parse(line, "n1"));
 
     [Theory]
     [InlineData("")]
@@ -121,7 +121,7 @@ public sealed class ReportPartsTests
     [InlineData("""{"lab":"kill"}""")]
     [InlineData("""{"lab":7,"node":"n3"}""")]
     [InlineData("""["lab"]""")]
-    public void Other_lines_of_a_node_mean_nothing(string line) => Assert.Null(OwnerRequest.Parse(line, "n1"));
+    public void Other_lines_of_a_node_mean_nothing(string line) => Assert.Null(SupervisorRequest.Parse(line, "n1"));
 
     private static TestWrite Write(string item, WriteOutcome outcome, double endedAt = 1) =>
         new("n1", "list", item, TimeSpan.FromSeconds(endedAt - 0.5), TimeSpan.FromSeconds(endedAt), outcome, "");

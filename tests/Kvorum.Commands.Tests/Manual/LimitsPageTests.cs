@@ -49,7 +49,7 @@ public sealed class LimitsPageTests
         $"A lease counts {Size(Constant("LeaseTable.BytesPerLease"))},",
         $"its length plus {Size(Constant("LeaseTable.KeyOverheadBytes"))}.",
         $"The limit of {new KvOptions().LeasesMax} leases",
-        $"expire after {Constant("StateUpkeep.SessionIdleMin")} of inactivity",
+        $"expire after {Constant("StateMaintenance.SessionIdleMin")} of inactivity",
     ];
 
     private static FormattableString[] Users =>

@@ -74,11 +74,11 @@ public sealed class LineEditorTests
         var editor = Typed("");
         Press(editor, ConsoleKey.R, ConsoleModifiers.Control);
         Type(editor, "get");
-        Assert.Equal(("get b", "get"), (editor.Text, editor.Sought));
+        Assert.Equal(("get b", "get"), (editor.Text, editor.SearchText));
         Press(editor, ConsoleKey.R, ConsoleModifiers.Control);
         Assert.Equal("get a", editor.Text);
         Press(editor, ConsoleKey.End);
-        Assert.Equal(("get a", null), (editor.Text, editor.Sought));
+        Assert.Equal(("get a", null), (editor.Text, editor.SearchText));
         Assert.Equal(LineAction.Entered, Press(editor, ConsoleKey.Enter));
     }
 
@@ -89,7 +89,7 @@ public sealed class LineEditorTests
         Press(editor, ConsoleKey.R, ConsoleModifiers.Control);
         Type(editor, "get");
         Assert.Equal(LineAction.Edited, Press(editor, ConsoleKey.C, ConsoleModifiers.Control));
-        Assert.Equal(("half", null), (editor.Text, editor.Sought));
+        Assert.Equal(("half", null), (editor.Text, editor.SearchText));
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class LineEditorTests
         Assert.Equal(LineAction.Edited, Press(editor, ConsoleKey.D, ConsoleModifiers.Control));
         Assert.Equal("", editor.Text);
         Assert.Equal(LineAction.Ended, Press(editor, ConsoleKey.D, ConsoleModifiers.Control));
-        Assert.Equal(LineAction.GivenUp, Press(Typed("x"), ConsoleKey.C, ConsoleModifiers.Control));
+        Assert.Equal(LineAction.Cancelled, Press(Typed("x"), ConsoleKey.C, ConsoleModifiers.Control));
         Assert.Equal(LineAction.ScreenCleared, Press(editor, ConsoleKey.L, ConsoleModifiers.Control));
     }
 

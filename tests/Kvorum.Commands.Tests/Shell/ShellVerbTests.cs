@@ -19,12 +19,13 @@ public sealed class ShellVerbTests
     public void A_wrong_number_of_words_names_what_was_expected_with_an_example()
     {
         var insert = ShellVerb.Find("insert");
-        Assert.Null(insert?.Misfit(2));
+        Assert.Null(insert?.ArgumentCountError(2));
         Assert.StartsWith(
             $"insert expected 2 args, got 1.{Environment.NewLine}Tip: insert KEY VALUE [--lease ID], such as: insert ",
-            insert?.Misfit(1), StringComparison.Ordinal);
-        Assert.Contains("Quote values", insert?.Misfit(3), StringComparison.Ordinal);
-        Assert.StartsWith("get expected 1 arg, got 0.", ShellVerb.Find("get")?.Misfit(0), StringComparison.Ordinal);
+            insert?.ArgumentCountError(1), StringComparison.Ordinal);
+        Assert.Contains("Quote values", insert?.ArgumentCountError(3), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "get expected 1 arg, got 0.", ShellVerb.Find("get")?.ArgumentCountError(0), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -40,7 +41,7 @@ public sealed class ShellVerbTests
                 Assert.Equal(verb, ShellVerb.Find(words[0].Text));
                 var arguments = words.Skip(1).ToList();
                 verb.TakeOption(arguments);
-                Assert.Null(verb.Misfit(arguments.Count));
+                Assert.Null(verb.ArgumentCountError(arguments.Count));
             }
         }
     }
@@ -58,7 +59,7 @@ public sealed class ShellVerbTests
     public void Tab_knows_what_stands_at_the_cursor(string before, int kind, int start, string begun)
     {
         var place = ShellCompletion.At(before);
-        Assert.Equal(((WordKind)kind, start, begun), (place.Kind, place.Start, place.Begun));
+        Assert.Equal(((WordKind)kind, start, begun), (place.Kind, place.Start, place.Prefix));
     }
 
     [Fact]

@@ -244,7 +244,7 @@ public sealed class UndoOrderTests : IAsyncLifetime
 
     private async Task<UndoPlan> PlanAsync(long revision, string? path, bool keepsOrder = true)
     {
-        var (past, _) = await PastKeys.InHistoryAsync(Client, Range, new Moment(revision), Cancel);
+        var (past, _) = await PastKeys.InHistoryAsync(Client, Range, new PointInTime(revision), Cancel);
         var now = await UndoPreview.RevisionAsync(Client, Range, Cancel);
         var plan = UndoPlan.Draft(path, new("", "p/", "", ""), now, revision, "");
         await new UndoPreview(Assert.IsType<PastKeys>(past), now) { KeepsOrder = keepsOrder }

@@ -73,18 +73,18 @@ internal sealed class MomentTarget : FuzzTarget
             return $"a file of kind {file.Kind}";
         }
 
-        Moment moment;
+        PointInTime moment;
         try
         {
-            moment = Moment.Parse("--at", text, TimeProvider.System);
+            moment = PointInTime.Parse("--at", text, TimeProvider.System);
         }
         catch (UsageException refusal)
         {
             return refusal.Message;
         }
 
-        return moment == new Moment() ? "latest"
-            : Moment.Parse("--at", $"{moment}", TimeProvider.System) != moment
+        return moment == new PointInTime() ? "latest"
+            : PointInTime.Parse("--at", $"{moment}", TimeProvider.System) != moment
                 ? throw new InvalidOperationException($"{moment} reads back as another moment.")
             : moment.Revision is null ? "a time" : "a revision";
     }

@@ -26,7 +26,7 @@ internal sealed class PeerHelloTarget : FuzzTarget
         yield return "http://a\ncluster-version 2 1"u8.ToArray();
         yield return "\nprocess 0123456789abcdef 1 fedcba9876543210"u8.ToArray();
         yield return "no\nformer http://a:1\nreplaced 0123456789abcdef 1 0 n1"u8.ToArray();
-        yield return PeerWire.EncodeAnswer(PeerVerdict.Malformed, PeerWire.EncodeText("no"));
+        yield return PeerWire.EncodeResponse(PeerVerdict.Malformed, PeerWire.EncodeText("no"));
     }
 
     public override string Read(byte[] input)
@@ -34,9 +34,9 @@ internal sealed class PeerHelloTarget : FuzzTarget
         var outcome = PeerHello.TryDecode(input, out _, out var error)
             ? "hello"
             : error ?? throw new InvalidOperationException("A refusal without a reason.");
-        if (input.Length >= PeerWire.AnswerHeaderBytes)
+        if (input.Length >= PeerWire.ResponseHeaderBytes)
         {
-            outcome += PeerWire.TryDecodeAnswerHeader(input, out var verdict, out _) ? $", answer {verdict}" : "";
+            outcome += PeerWire.TryDecodeResponseHeader(input, out var verdict, out _) ? $", answer {verdict}" : "";
             outcome += PeerWire.TryReadFrameHeader(input, out _, out _) ? ", frame" : "";
             outcome += PeerWire.TryDecodeText(input, out _) ? ", text" : "";
         }

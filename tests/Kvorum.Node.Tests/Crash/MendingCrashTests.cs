@@ -75,7 +75,8 @@ public sealed class MendingCrashTests
         var sent = new Queue<Message>();
         var node = new LoneNode(disk, incarnation, observer: null, sent.Enqueue);
         Assert.True(!mustMend || node.Node.Status.Mending is not null);
-        for (var tick = 0; tick < 100 + Mending.RoomRetryTicks && node.Node.Status.Mending is not null; tick++)
+        for (var tick = 0; tick < 100 + PeerLogRepair.FullDiskRetryTicks
+            && node.Node.Status.Mending is not null; tick++)
         {
             Refuses(node, sent);
             node.Tick();

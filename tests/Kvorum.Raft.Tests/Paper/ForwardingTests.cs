@@ -77,20 +77,20 @@ public sealed class ForwardingTests
     [Fact]
     public void Answer_that_is_forgotten_is_not_given_again()
     {
-        var memory = new ForwardMemory();
+        var memory = new ForwardReplyCache();
         var peer = new NodeId(3);
         var reply = new TimeoutNow(Group, new NodeId(1), peer, new Term(1));
-        for (var id = 1UL; id <= ForwardMemory.AnswersMax + 5; id++)
+        for (var id = 1UL; id <= ForwardReplyCache.RepliesMax + 5; id++)
         {
             memory.Remember(peer, id, 0, reply);
         }
 
         Assert.Null(memory.Find(peer, 5, 0));
-        Assert.True(memory.MayBeForgotten(peer, 5));
+        Assert.True(memory.MayBeEvicted(peer, 5));
         Assert.NotNull(memory.Find(peer, 6, 0));
-        Assert.False(memory.MayBeForgotten(peer, ForwardMemory.AnswersMax + 6));
-        Assert.False(memory.MayBeForgotten(peer, 1UL << 60)); // Of another process.
-        Assert.False(memory.MayBeForgotten(new NodeId(2), 1));
+        Assert.False(memory.MayBeEvicted(peer, ForwardReplyCache.RepliesMax + 6));
+        Assert.False(memory.MayBeEvicted(peer, 1UL << 60)); // Of another process.
+        Assert.False(memory.MayBeEvicted(new NodeId(2), 1));
     }
 
     [Fact]

@@ -103,7 +103,7 @@ public sealed class SnapshotStreamTests
         Assert.Equal(3, stream.Count);
         stream.OnStored(85); // An earlier transfer brought that.
         Assert.Equal([85UL], Take(stream));
-        Assert.Equal((85UL, 85UL, 95UL), (stream.Stored, stream.Sent, stream.Asked));
+        Assert.Equal((85UL, 85UL, 95UL), (stream.Stored, stream.Sent, stream.Requested));
     }
 
     private static List<ulong> Take(SnapshotStream stream)

@@ -74,7 +74,7 @@ internal sealed class ArchiveRig : IAsyncDisposable
     {
         for (var i = 0; i < times; i++)
         {
-            Pass(ArchiveWatch.LookInterval, running);
+            Pass(ArchiveMonitor.CheckInterval, running);
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class ArchivingNode : IArchiveStore
 {
     private readonly ArchiveTarget _target;
     private readonly FullBackups _backups;
-    private readonly ArchiveWatch _watch;
+    private readonly ArchiveMonitor _watch;
 
     public ArchivingNode(
         KvorumServer server, string root, TimeProvider time, ArchiveKey? key = null, TimeSpan? interval = null)
@@ -22,7 +22,7 @@ internal sealed class ArchivingNode : IArchiveStore
         _target = new ArchiveTarget(
             server.Context.Options, settings, this, () => (KvorumNode)server.Context.Gate.RunningNode, time, Log)
         { Members = server.Context.Members };
-        (Shipper, _backups, _watch) = (new LogShipper(_target), new FullBackups(_target), new ArchiveWatch(_target));
+        (Shipper, _backups, _watch) = (new LogShipper(_target), new FullBackups(_target), new ArchiveMonitor(_target));
     }
 
     public static CancellationToken Cancel => TestContext.Current.CancellationToken;

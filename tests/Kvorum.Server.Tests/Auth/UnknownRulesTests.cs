@@ -25,7 +25,7 @@ public sealed class UnknownRulesTests
         await using var cluster = new SecuredCluster(new TestCluster(2), options => options);
         var options = cluster.Nodes.Options(2) with { RequestTimeout = TimeSpan.FromMilliseconds(200) };
         Directory.CreateDirectory(options.DataPath);
-        (MemberNote.Initial(options, snapshot: null) with { Token = null }).Save(options.DataPath);
+        (MemberMetadata.Initial(options, snapshot: null) with { Token = null }).Save(options.DataPath);
         await cluster.Nodes.StartAsync(options);
 
         var responses = await Task.WhenAll(Reads.Select(read => cluster.AskAsync(null, read.Line, read.Body, node: 2)));
@@ -163,9 +163,10 @@ public sealed class UnknownRulesTests
         var lagging = new FakeKvorum { UnappliedAuth = cluster.Nodes.Servers[0].Node.Auth };
         using var context = FakeKvorum.Context(
             lagging, options: FakeKvorum.Options with { Auth = new AuthOptions { IsRequired = true } });
-        using var caller = new Caller(context.Gate, new Deadline(), new(Root, null), FrontEnd.Http, "GET", null);
+        using var caller = new RequestAuthorizer(
+            context.Gate, new Deadline(), new(Root, null), FrontEnd.Http, "GET", null);
 
-        Assert.Equal(Refusal.None, await caller.CheckAsync(new Need(Access.Root)));
+        Assert.Equal(Refusal.None, await caller.CheckAsync(new AccessRequirement(Access.Root)));
         Assert.Equal("root", caller.User?.Name);
     }
 

@@ -100,7 +100,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     public async Task A_save_that_still_runs_keeps_its_temporary_file()
     {
         var schedule = await DueAgainAsync();
-        using var running = new SavedFile($"{_path}/manual.db", new FileDisk());
+        using var running = new AtomicFile($"{_path}/manual.db", new FileDisk());
         running.Content.Write("whole"u8);
 
         await schedule.StepAsync(Cancel);

@@ -47,15 +47,15 @@ public sealed class BlockPoolsTests
 
         for (var i = 0; i < 2; i++)
         {
-            Assert.True(buffers.HasRoom);
+            Assert.True(buffers.HasSpace);
             pipe.Writer.GetSpan(30_000);
             pipe.Writer.Advance(30_000);
         }
 
-        Assert.Equal((false, 0, 0), (buffers.HasRoom, counted, pools.RentedBytes));
+        Assert.Equal((false, 0, 0), (buffers.HasSpace, counted, pools.RentedBytes));
         pipe.Writer.Complete();
         pipe.Reader.Complete();
-        Assert.True(buffers.HasRoom);
+        Assert.True(buffers.HasSpace);
     }
 
     [Fact]

@@ -49,14 +49,14 @@ public sealed class ContainerLimitTests
         _size = 250;
         var limit = new ContainerLimit(() => (_size, 230), () => _size = sizeAfter);
 
-        Assert.Equal(toFree, limit.MakeRoom(lentBytes: 60));
-        Assert.Equal(0, limit.MakeRoom(lentBytes: 60));
+        Assert.Equal(toFree, limit.ReclaimMemory(lentBytes: 60));
+        Assert.Equal(0, limit.ReclaimMemory(lentBytes: 60));
     }
 
     private bool Collects(long size, long lent)
     {
         (_size, _collections) = (size, 0);
-        _limit.MakeRoom(lent);
+        _limit.ReclaimMemory(lent);
         return _collections > 0;
     }
 }

@@ -130,7 +130,7 @@ public sealed class MemoryBudgetTests
 
     [Fact]
     public void The_container_backstop_closes_nothing_in_a_process_below_its_limit() =>
-        Assert.Equal(0, new ContainerLimit().MakeRoom(lentBytes: 1));
+        Assert.Equal(0, new ContainerLimit().ReclaimMemory(lentBytes: 1));
 
     [Fact]
     public void The_response_to_an_applied_write_is_never_refused()

@@ -170,7 +170,7 @@ public sealed class IdentityRuleTests
     public void The_longest_claim_and_process_line_fit_a_handshake()
     {
         var former = Enumerable.Range(1, 64).Select(i => ServerMember.Of("n", 1, $"https://{new string('h', 60)}{i}"));
-        var note = new MemberNote(new('n', 255), 1, NewCluster, "", []) { Snapshot = "" }.WithFormerMembers(former);
+        var note = new MemberMetadata(new('n', 255), 1, NewCluster, "", []) { Snapshot = "" }.WithFormerMembers(former);
         var line = new ProcessLine(1, true, [.. Enumerable.Repeat(ulong.MaxValue, SplitRecord.ClustersMax)]);
 
         var reason = ReplacementClaim.Of(note, Url(1), 1)!.ToReason(OldCluster, DateTimeOffset.MaxValue);
@@ -221,7 +221,7 @@ public sealed class IdentityRuleTests
             Members[0].Name, History is History.Joined ? 98 : Members[0].Node,
             Origin is Origin.CopyElsewhere ? Url(60) : Members[0].PeerUrl);
 
-        private MemberNote Note => new(Newcomer.Name, Newcomer.Node, NewCluster, "token", [Newcomer])
+        private MemberMetadata Note => new(Newcomer.Name, Newcomer.Node, NewCluster, "token", [Newcomer])
         {
             Snapshot = Origin is Origin.Empty ? null : "hash",
             FormerMembers = Origin switch

@@ -65,7 +65,7 @@ public sealed class JoinTests
         var error = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(other));
 
         Assert.Contains("refused node n1: n1 is already a member", error.Message, StringComparison.Ordinal);
-        Assert.False(File.Exists(Path.Combine(other.DataPath, MemberNote.FileName)));
+        Assert.False(File.Exists(Path.Combine(other.DataPath, MemberMetadata.FileName)));
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public sealed class JoinTests
         await using var cluster = new TestCluster(1);
         var first = await cluster.StartAsync(cluster.Options(1));
         await first.StopAsync();
-        var path = Path.Combine(cluster.Options(1).DataPath, MemberNote.FileName);
+        var path = Path.Combine(cluster.Options(1).DataPath, MemberMetadata.FileName);
         await File.WriteAllTextAsync(path, "{\"format\":1}", TestContext.Current.CancellationToken);
 
         var error = await Assert.ThrowsAsync<IOException>(() => cluster.StartAsync(cluster.Options(1)));
@@ -105,7 +105,7 @@ public sealed class JoinTests
         var first = await cluster.StartAsync(cluster.Options(1));
         var id = first.Node.Status.ClusterId;
         await first.StopAsync();
-        var path = Path.Combine(cluster.Options(1).DataPath, MemberNote.FileName);
+        var path = Path.Combine(cluster.Options(1).DataPath, MemberMetadata.FileName);
         var text = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
         await File.WriteAllTextAsync(
             path, $"{text[..text.LastIndexOf('}')]}, // moved\n}}", TestContext.Current.CancellationToken);

@@ -53,7 +53,7 @@ public sealed class RefusedStartTests
         await using var cluster = new TestCluster(3);
         await ReplacedClusterTests.WriteAndStopAsync(cluster);
         var forced = cluster.Options(1) with { ForcesNewCluster = true };
-        File.Delete(Path.Combine(forced.DataPath, MemberNote.FileName));
+        File.Delete(Path.Combine(forced.DataPath, MemberMetadata.FileName));
         await Assert.ThrowsAnyAsync<IOException>(
             () => cluster.StartAsync(forced with { InitialCluster = [forced.InitialCluster[0]] }));
 
@@ -78,9 +78,10 @@ public sealed class RefusedStartTests
             ("volume mounted", forced, Empty),
             ("found that of node n1", renamed, () => File.Delete(At("identity"))),
             ("was replaced", member, () => File.WriteAllText(At("replaced.txt"), "was replaced")),
-            ("expected cluster", alone, () => File.Delete(At(MemberNote.FileName))),
-            ("expected cluster", alone with { ForcesNewCluster = true }, () => File.Delete(At(MemberNote.FileName))),
-            ("cannot read the node's identity", forced, () => File.WriteAllText(At(MemberNote.FileName), "{")),
+            ("expected cluster", alone, () => File.Delete(At(MemberMetadata.FileName))),
+            ("expected cluster", alone with { ForcesNewCluster = true }, () =>
+                File.Delete(At(MemberMetadata.FileName))),
+            ("cannot read the node's identity", forced, () => File.WriteAllText(At(MemberMetadata.FileName), "{")),
             ("identity file is damaged", forced, () => File.WriteAllText(At("identity"), "x")),
             ("is missing beside", member, WasForced + (Action)(() => File.Delete(At("identity")))),
             ("--wal-dir", forced with { WalPath = $"{path}.wal" }, null),

@@ -39,7 +39,7 @@ public sealed class ReplacedClusterTests
 
         if (way.EndsWith("behind", StringComparison.Ordinal))
         {
-            (MemberNote.Load(options.DataPath)! with { Created = DateTimeOffset.UnixEpoch }).Save(options.DataPath);
+            (MemberMetadata.Load(options.DataPath)! with { Created = DateTimeOffset.UnixEpoch }).Save(options.DataPath);
         }
 
         var survivor = await StartReadyAsync(cluster, options);
@@ -291,7 +291,7 @@ public sealed class ReplacedClusterTests
         var options = Alone(cluster, 1, "");
         EtcdImport.Run(options, await WriteAndStopAsync(cluster));
         var former = ServerMember.Of("n1", 1, $"http://0.0.0.0:{cluster.PeerPort(2)}");
-        MemberNote.Load(options.DataPath)!.WithFormerMembers([former]).Save(options.DataPath);
+        MemberMetadata.Load(options.DataPath)!.WithFormerMembers([former]).Save(options.DataPath);
 
         await StartReadyAsync(cluster, options);
 
@@ -485,7 +485,7 @@ public sealed class ReplacedClusterTests
     }
 
     private static void ForgetMembers(ServerOptions options) =>
-        MemberNote.Load(options.DataPath)!.WithFormerMembers([]).Save(options.DataPath);
+        MemberMetadata.Load(options.DataPath)!.WithFormerMembers([]).Save(options.DataPath);
 
     internal static async Task<KvorumServer[]> StartMajorityAsync(TestCluster cluster)
     {

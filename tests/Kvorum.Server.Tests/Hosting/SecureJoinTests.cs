@@ -69,7 +69,7 @@ public sealed class SecureJoinTests
         using var asking = await old.AcceptTcpClientAsync(Cancel);
         var clientUrl = MemberUrl.WithPort(cluster.Nodes.Url(1, ""));
         var speaker = PeerWire.EncodeSpeaker(new PeerHello(1, 1, 0, 1, 0), clientUrl);
-        await asking.GetStream().WriteAsync(PeerWire.EncodeAnswer(PeerVerdict.Introduction, speaker), Cancel);
+        await asking.GetStream().WriteAsync(PeerWire.EncodeResponse(PeerVerdict.Introduction, speaker), Cancel);
 
         Assert.Equal(cluster.Nodes.Servers[0].Node.Status.ClusterId, (await starting).Node.Status.ClusterId);
     }

@@ -14,17 +14,17 @@ public sealed class SharedDirectoryTests
         var first = await cluster.StartAsync(owner);
         await Wait.UntilAsync(
             "the node's own last change of member.json", Wait.Usual,
-            () => MemberNote.Load(owner.DataPath)?.Format == Kv.ClusterVersion.Latest);
+            () => MemberMetadata.Load(owner.DataPath)?.Format == Kv.ClusterVersion.Latest);
         await first.StopAsync();
         await cluster.StartAsync(owner with { ForcesNewCluster = wasForced });
         await cluster.SettledAsync();
-        var before = File.ReadAllText(Path.Combine(owner.DataPath, MemberNote.FileName));
+        var before = File.ReadAllText(Path.Combine(owner.DataPath, MemberMetadata.FileName));
 
         var error = await Assert.ThrowsAnyAsync<IOException>(
             () => cluster.StartAsync(Alone(cluster, 2, name) with { ForcesNewCluster = forces }));
 
         Assert.Contains("is in use by another process", error.Message, StringComparison.Ordinal);
-        Assert.Equal(before, File.ReadAllText(Path.Combine(owner.DataPath, MemberNote.FileName)));
+        Assert.Equal(before, File.ReadAllText(Path.Combine(owner.DataPath, MemberMetadata.FileName)));
         Assert.Equal(wasForced, File.Exists(Path.Combine(owner.DataPath, ForcedCluster.DoneName)));
     }
 
@@ -81,15 +81,15 @@ public sealed class SharedDirectoryTests
         var owner = Alone(cluster, 1, "n1");
         var first = await cluster.StartAsync(owner);
         await first.StopAsync();
-        File.Delete(Path.Combine(owner.DataPath, MemberNote.FileName));
+        File.Delete(Path.Combine(owner.DataPath, MemberMetadata.FileName));
 
         var error = await Assert.ThrowsAnyAsync<IOException>(
             () => cluster.StartAsync(Alone(cluster, ports, name) with { ForcesNewCluster = forces }));
 
         Assert.Contains("expected cluster", error.Message, StringComparison.Ordinal);
-        Assert.Null(MemberNote.Load(owner.DataPath));
+        Assert.Null(MemberMetadata.Load(owner.DataPath));
         await cluster.StartAsync(owner);
-        Assert.Equal(first.Node.Status.ClusterId, MemberNote.Load(owner.DataPath)?.ClusterId);
+        Assert.Equal(first.Node.Status.ClusterId, MemberMetadata.Load(owner.DataPath)?.ClusterId);
     }
 
     /// <summary>A cluster of one with the ports of <paramref name="node"/>, in the first node's directory.</summary>

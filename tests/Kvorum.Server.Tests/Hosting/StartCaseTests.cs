@@ -12,9 +12,9 @@ public sealed class StartCaseTests
         InitialCluster = [new("n1", new Uri("http://a:1")), new("n2", new Uri("http://b:1"))],
     };
 
-    private static readonly MemberNote Own = MemberNote.Initial(Plain, snapshot: null);
-    private static readonly MemberNote Lone =
-        MemberNote.Initial(Plain with { InitialCluster = [Plain.InitialCluster[0]] }, null);
+    private static readonly MemberMetadata Own = MemberMetadata.Initial(Plain, snapshot: null);
+    private static readonly MemberMetadata Lone =
+        MemberMetadata.Initial(Plain with { InitialCluster = [Plain.InitialCluster[0]] }, null);
 
     [Theory]
     [InlineData("empty", "", "Bootstrap")]

@@ -29,7 +29,7 @@ public sealed class UpgradeTests
         var metrics = await cluster.GetUntilAsync(1, "/metrics", 200);
         Assert.Contains("\nkvorum_rollback_possible 1\n", metrics);
         Assert.Contains("""kvorum_member_supported_version{member="n2"} 0""", metrics);
-        Assert.Equal(1, MemberNote.Load(options.DataPath)?.Format);
+        Assert.Equal(1, MemberMetadata.Load(options.DataPath)?.Format);
 
         await cluster.StartAsync(cluster.Options(2) with { IsExistingCluster = true });
         await cluster.GetUntilAsync(1, "/v1/upgrade", body => body.Contains("\"Run ", StringComparison.Ordinal));
@@ -38,7 +38,7 @@ public sealed class UpgradeTests
             await PostAsync(cluster, "/v1/upgrade/finalize", 200));
         await cluster.GetUntilAsync(2, "/metrics", body =>
             body.Contains("\nkvorum_cluster_version 8\n", StringComparison.Ordinal)
-            && MemberNote.Load(options.DataPath)?.Format == 8);
+            && MemberMetadata.Load(options.DataPath)?.Format == 8);
     }
 
     /// <summary>Otherwise the status would name a release that cannot open the data.</summary>
@@ -112,7 +112,7 @@ public sealed class UpgradeTests
     public async Task A_note_of_a_later_version_names_the_version_it_needs()
     {
         await using var cluster = new TestCluster(1);
-        DirectoryNote.Save(cluster.Options(1).DataPath, MemberNote.FileName, """{"format":99}"""u8);
+        DirectoryNote.Save(cluster.Options(1).DataPath, MemberMetadata.FileName, """{"format":99}"""u8);
         var error = await Assert.ThrowsAnyAsync<IOException>(() => cluster.StartAsync(cluster.Options(1)));
         Assert.Contains("needs cluster version 99", error.Message);
     }
@@ -146,7 +146,7 @@ public sealed class UpgradeTests
 
     private static async Task CreateAtVersion1Async(ServerOptions options)
     {
-        var note = MemberNote.Initial(options, snapshot: null);
+        var note = MemberMetadata.Initial(options, snapshot: null);
         note.Save(options.DataPath);
         var transport = new PeerTransport(
             new() { ClusterId = note.ClusterId, Node = note.Node, Peers = [], AdvertiseClientUrls = [] },

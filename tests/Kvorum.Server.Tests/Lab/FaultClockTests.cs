@@ -24,11 +24,11 @@ public sealed class FaultClockTests
             Until = Noon.AddSeconds(10),
         };
         var endless = fault with { Id = "n1-2", Nodes = ["n3"], Until = null };
-        var sent = new LabBook("n1", 1, Running: true, Noon, [FaultJson.ReportOf(fault), FaultJson.ReportOf(endless)]);
+        var sent = new LabState("n1", 1, Running: true, Noon, [FaultJson.ReportOf(fault), FaultJson.ReportOf(endless)]);
 
         using var book = JsonDocument.Parse(ServerJson.ToBytes(sent));
         var there = Noon.AddSeconds(secondsAhead);
-        var heard = FaultJson.ReadBook(book.RootElement, there);
+        var heard = FaultJson.ReadState(book.RootElement, there);
         Assert.Equal(TimeSpan.FromSeconds(10), heard[0].Until - there);
         Assert.Null(heard[1].Until);
 

@@ -23,7 +23,7 @@ public sealed class LeasedKeysTests : IDisposable
             await GrantAsync(lease, seconds: 5);
             for (var i = 0; i < MirrorLimits.RenewedKeysMax + 1; i++)
             {
-                _keys.Note(Bytes(string.Create(CultureInfo.InvariantCulture, $"{lease}/{i}")), lease);
+                _keys.Record(Bytes(string.Create(CultureInfo.InvariantCulture, $"{lease}/{i}")), lease);
             }
         }
 
@@ -52,13 +52,13 @@ public sealed class LeasedKeysTests : IDisposable
         await GrantAsync(1, seconds: 5);
         for (var i = 0; i <= MirrorLimits.RenewedKeysMax; i++)
         {
-            _keys.Note(Bytes(i.ToString("d6", CultureInfo.InvariantCulture)), lease: 1);
+            _keys.Record(Bytes(i.ToString("d6", CultureInfo.InvariantCulture)), lease: 1);
         }
 
         _time.Advance(TimeSpan.FromSeconds(6));
         Assert.Equal(MirrorLimits.RenewedKeysMax, _keys.TakeDue().Count);
         Assert.True(_keys.HasDue);
-        _keys.Note(Bytes(MirrorLimits.RenewedKeysMax.ToString("d6", CultureInfo.InvariantCulture)), lease: 0);
+        _keys.Record(Bytes(MirrorLimits.RenewedKeysMax.ToString("d6", CultureInfo.InvariantCulture)), lease: 0);
         Assert.Empty(_keys.TakeDue());
     }
 

@@ -90,7 +90,7 @@ internal sealed class MirrorCluster : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
-    private MirrorBoard Board(int node) =>
+    private MirrorStatusPublisher Board(int node) =>
         _cluster.Servers[node - 1].Sources.Mirror ?? throw new InvalidOperationException("It has no mirror.");
 
     private static byte[] Bytes(string text) => System.Text.Encoding.UTF8.GetBytes(text);

@@ -103,14 +103,14 @@ public sealed class RedisMirrorTests
         public async Task<MirrorStatus> UntilAsync(Func<MirrorStatus, bool> isSo)
         {
             var asked = TimeProvider.System.GetTimestamp();
-            while (!isSo(_mirror.Board.Current))
+            while (!isSo(_mirror.Publisher.Current))
             {
                 var isInTime = TimeProvider.System.GetElapsedTime(asked) < 2 * TestNode.Patience;
-                Assert.True(isInTime, $"It is {_mirror.Board.Current}.");
+                Assert.True(isInTime, $"It is {_mirror.Publisher.Current}.");
                 await Task.Delay(10, TestContext.Current.CancellationToken);
             }
 
-            return _mirror.Board.Current;
+            return _mirror.Publisher.Current;
         }
 
         public void Dispose()

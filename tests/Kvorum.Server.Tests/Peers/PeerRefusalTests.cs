@@ -69,7 +69,7 @@ public sealed class PeerRefusalTests
 
         using var accepted = await RawPeer.AcceptAsync(impostor);
         await PeerHandshake.ReadSpeakerAsync(accepted.Input, TestContext.Current.CancellationToken);
-        await accepted.SendAsync(PeerWire.EncodeAnswer(PeerVerdict.Welcome, RawPeer.Speaker(3, 1)));
+        await accepted.SendAsync(PeerWire.EncodeResponse(PeerVerdict.Welcome, RawPeer.Speaker(3, 1)));
 
         var message = await dialler.Logs.WaitForAsync("another node responded");
         Assert.Contains(

@@ -372,7 +372,7 @@ public sealed class PeerTransportTests
         var peer = await RawPeer.AcceptAsync(listener);
         var heard = await PeerHandshake.ReadSpeakerAsync(peer.Input, TestContext.Current.CancellationToken);
         Assert.Null(heard.Error);
-        await peer.SendAsync(PeerWire.EncodeAnswer(PeerVerdict.Welcome, RawPeer.Speaker(node, heard.Hello.Node)));
+        await peer.SendAsync(PeerWire.EncodeResponse(PeerVerdict.Welcome, RawPeer.Speaker(node, heard.Hello.Node)));
         return peer;
     }
 

@@ -68,8 +68,8 @@ internal sealed class RawPeer : IDisposable
     public async Task<(PeerVerdict Verdict, string Reason)> ReadAnswerAsync()
     {
         using var patience = new CancellationTokenSource(TestNode.Patience);
-        var header = await PeerHandshake.ReadExactlyAsync(Input, PeerWire.AnswerHeaderBytes, patience.Token);
-        Assert.True(PeerWire.TryDecodeAnswerHeader(header, out var verdict, out var error), error);
+        var header = await PeerHandshake.ReadExactlyAsync(Input, PeerWire.ResponseHeaderBytes, patience.Token);
+        Assert.True(PeerWire.TryDecodeResponseHeader(header, out var verdict, out var error), error);
         if (verdict is PeerVerdict.Welcome)
         {
             var heard = await PeerHandshake.ReadSpeakerAsync(Input, patience.Token);

@@ -26,7 +26,7 @@ public sealed partial class JsonDocumentTests
     [Fact]
     public async Task The_status_keeps_its_text()
     {
-        var mirror = new MirrorBoard("redis://r:1/0");
+        var mirror = new MirrorStatusPublisher("redis://r:1/0");
         mirror.Update(status => new(status.Target)
         {
             State = MirrorState.NodeAway,
@@ -170,7 +170,7 @@ public sealed partial class JsonDocumentTests
             """);
 
         Task<HttpResponseMessage> Post(string path, string? json = null) =>
-            lab.SendAsync(1, "POST", path, json, (LabDoor.Header, LabDoor.HeaderValue));
+            lab.SendAsync(1, "POST", path, json, (LabAccessCheck.Header, LabAccessCheck.HeaderValue));
 
         // A status waits only briefly for the other node, and then shows it as down.
         Task<HttpResponseMessage> StatusOfBothAsync() =>
@@ -186,9 +186,9 @@ public sealed partial class JsonDocumentTests
     {
         var status = FakeKvorum.Leading with { Members = [FakeKvorum.Leading.Members[0]], MayVote = false };
         using var context = FakeKvorum.Context(new FakeKvorum { Status = status });
-        var watch = new FindingsWatch(context, () => StatusRoutes.OwnReport(context, new(() => 1), SelfReport.Empty));
+        var watch = new FindingsMonitor(context, () => StatusRoutes.OwnReport(context, new(() => 1), SelfReport.Empty));
 
-        var text = Encoding.UTF8.GetString(await watch.LookAsync(Cancel));
+        var text = Encoding.UTF8.GetString(await watch.ProbeAsync(Cancel));
 
         Assert.Contains(@"(\u0027kvorum ", text, StringComparison.Ordinal);
         Pin(Wording().Replace(text[text.IndexOf("\"k\"", StringComparison.Ordinal)..].TrimEnd(), "#"), """
@@ -203,7 +203,7 @@ public sealed partial class JsonDocumentTests
     public void The_member_file_keeps_its_text()
     {
         ServerMember[] members = [new(Odd, 1, new Uri("http://h:1")) { InitialName = "a" }, new("b", 0xAB, null)];
-        var note = new MemberNote(Odd, 1, ulong.MaxValue, null, members) { Format = 2 };
+        var note = new MemberMetadata(Odd, 1, ulong.MaxValue, null, members) { Format = 2 };
 
         Pin(Saved(note), """
             {|  "format": 2,|  "name": "\u00E9\u003C\u0026\u0022\n",|  "node": "0000000000000001",
@@ -217,11 +217,12 @@ public sealed partial class JsonDocumentTests
             |  "cluster": "ffffffffffffffff",|  "token": "t",|  "snapshot": "s\u002B1",|  "members": []|}
             """);
 
-        static string Saved(MemberNote note)
+        static string Saved(MemberMetadata note)
         {
             var path = Directory.CreateTempSubdirectory("kvorum-").FullName;
             note.Save(path);
-            var (text, loaded) = (File.ReadAllText(Path.Combine(path, MemberNote.FileName)), MemberNote.Load(path));
+            var (text, loaded) =
+                (File.ReadAllText(Path.Combine(path, MemberMetadata.FileName)), MemberMetadata.Load(path));
             Directory.Delete(path, recursive: true);
             Assert.NotNull(loaded);
             Assert.Equal(note.Members, loaded.Members);

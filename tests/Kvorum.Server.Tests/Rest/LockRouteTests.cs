@@ -144,7 +144,7 @@ public sealed class LockRouteTests
             using var view = node.OpenView();
             while (scan.Next is not null)
             {
-                scan.Step(view, TenantSight.Open, rowsMax: 2);
+                scan.Step(view, TenantVisibility.Open, rowsMax: 2);
             }
 
             return scan.Items;
@@ -178,7 +178,7 @@ public sealed class LockRouteTests
             for (byte[]? from = []; from is not null && items.Count < 9;)
             {
                 var scan = create(from);
-                scan.Step(view, TenantSight.Open, rowsMax: 100);
+                scan.Step(view, TenantVisibility.Open, rowsMax: 100);
                 Assert.True(scan.IsOver);
                 items.AddRange(scan.Items);
                 from = scan.Next;

@@ -33,13 +33,13 @@ public sealed class LiveCredentialsTests : IDisposable
     {
         var files = _ours.Issue("node", name: "first");
         using var credentials = new LiveCredentials(files, TlsFlags.Clients, _logs, TimeProvider.System);
-        var old = credentials.Now;
+        var old = credentials.Current;
 
         _ours.Write("node.key", "no key at all");
         var message = await _logs.WaitForAsync("Cannot reload certificates");
 
         Assert.Contains($"found no BEGIN line in '{files.KeyPath}'", message, StringComparison.Ordinal);
-        Assert.Same(old, credentials.Now);
+        Assert.Same(old, credentials.Current);
         _ours.Issue("node", name: "third");
         await _logs.WaitForAsync("a certificate for CN=third");
         Assert.Single(_logs.Messages, line => line.Contains("Cannot reload", StringComparison.Ordinal));
@@ -69,13 +69,13 @@ public sealed class LiveCredentialsTests : IDisposable
         var trusted = _ours.Write("trusted.crt", File.ReadAllText(_ours.RootPath));
         var files = _ours.Issue("node") with { TrustedCaPath = trusted };
         using var credentials = new LiveCredentials(files, TlsFlags.Clients, _logs, TimeProvider.System);
-        var old = credentials.Now;
+        var old = credentials.Current;
         var client = TlsClient.Open(next.Issue("client") with { TrustedCaPath = _ours.RootPath });
         var pair = new TlsPair(TlsPort.Clients, credentials, _logs);
         await Assert.ThrowsAnyAsync<Exception>(() => pair.EnterAsync(client));
 
         _ours.Write("trusted.crt", File.ReadAllText(_ours.RootPath) + File.ReadAllText(next.RootPath));
-        await WaitUntilAsync(() => credentials.Now != old);
+        await WaitUntilAsync(() => credentials.Current != old);
 
         await using var entered = await pair.EnterAsync(client);
     }

@@ -13,10 +13,10 @@ public sealed class SizeScaleTests
     private static readonly string[] Unrelated =
     [
         "ArchiveFormat.FrameBytesMax",
-        "AuthRecord.ContentBytesMax", "BlockSums.TableBytesMax", "DashboardLimits.ReaderBytes", "IdentityFile.BytesMax",
-        "MembershipCodec.BytesMax", "MemoryCosts.RenewalBytes", "PrefixQuota.PrefixBytesMax",
+        "AuthRecord.ContentBytesMax", "BlockChecksums.TableBytesMax", "DashboardLimits.ReaderBytes",
+        "IdentityFile.BytesMax", "MembershipCodec.BytesMax", "MemoryCosts.RenewalBytes", "PrefixQuota.PrefixBytesMax",
         "SnapshotFormat.FrameBytes", "SnapshotFormat.HeaderBytesMax",
-        "SnapshotFormat.NoteBytesMax", "SnapshotRange.FrameBytes", "TlsRecords.ContentBytesMax",
+        "SnapshotFormat.MetadataBytesMax", "SnapshotRange.FrameBytes", "TlsRecords.ContentBytesMax",
     ];
 
     [Fact]

@@ -59,14 +59,14 @@ public class ConfirmedReadTests
         Assert.Null(Claim(term: 5, from: 2));
         Assert.NotNull(Claim(term: 4, from: 2));
         Assert.NotNull(Claim(term: 5, from: 3));
-        Assert.NotNull(NeverBack.CheckClaimTerm(1, 2, LogIndex.Zero, new LogIndex(9), Five, Tick.Instance));
+        Assert.NotNull(MonotonicityInvariant.CheckClaimTerm(1, 2, LogIndex.Zero, new LogIndex(9), Five, Tick.Instance));
     }
 
     private static string? Claim(ulong term, ulong from)
     {
         var reply = new AppendReply(
             Group, new NodeId(from), new NodeId(1), new Term(term), true, new LogIndex(9), EntryId.Start);
-        return NeverBack.CheckClaimTerm(1, 2, LogIndex.Zero, new LogIndex(9), Five, new Receive(reply));
+        return MonotonicityInvariant.CheckClaimTerm(1, 2, LogIndex.Zero, new LogIndex(9), Five, new Receive(reply));
     }
 
     private static Receive Reply(ulong from, ulong round, ulong term = 5) =>

@@ -9,7 +9,7 @@ public class LeaseRuleTests
     private const long Second = 1_000_000;
     private const ulong Leads = 1;
 
-    private readonly Marks _marks = new(new SimSettings());
+    private readonly CoverageCounters _marks = new(new SimSettings());
     private readonly LeaseLedger _leases;
     private readonly ChangeLedger _changes;
     private readonly KvMachine _machine = new(MemoryEngine.Create(), new KvOptions());
@@ -73,7 +73,7 @@ public class LeaseRuleTests
         Apply(new LeaseGrant(7, 5), at: 1);
         Apply(new Put("a"u8.ToArray(), default), at: 2, Written("a", "", lease: 7));
         Assert.Null(Apply(new LeaseRevoke(7), at: 4, Written("a", null)));
-        var end = Assert.Single(JudgedHistory.WithEnds([], _leases.Ends));
+        var end = Assert.Single(CheckableHistory.WithEnds([], _leases.Ends));
         Assert.Equal((4, 4, StepKind.Delete, "a"), (end.Invoked, end.Returned, end.Steps[0].Kind, end.Steps[0].Key));
         Assert.True(_leases.IsEmpty);
     }
@@ -82,13 +82,13 @@ public class LeaseRuleTests
     public void A_lease_that_is_denied_or_told_against_the_log_breaks_L1()
     {
         Apply(new LeaseGrant(7, 5), at: 1);
-        Assert.Null(_leases.Denied(7, invoked: 1)); // It may have been asked for before the grant.
-        Assert.NotNull(_leases.Denied(7, invoked: 2));
-        Assert.Null(_leases.Told(View(), invoked: 2));
-        Assert.NotNull(_leases.Told(View("a"u8.ToArray()), invoked: 2));
+        Assert.Null(_leases.CheckNotFound(7, invoked: 1)); // It may have been asked for before the grant.
+        Assert.NotNull(_leases.CheckNotFound(7, invoked: 2));
+        Assert.Null(_leases.CheckQueryResult(View(), invoked: 2));
+        Assert.NotNull(_leases.CheckQueryResult(View("a"u8.ToArray()), invoked: 2));
         Apply(new LeaseRevoke(7), at: 3);
-        Assert.Null(_leases.Denied(7, invoked: 2));
-        Assert.NotNull(_leases.Told(View(), invoked: 4));
+        Assert.Null(_leases.CheckNotFound(7, invoked: 2));
+        Assert.NotNull(_leases.CheckQueryResult(View(), invoked: 4));
     }
 
     [Fact]
@@ -104,17 +104,17 @@ public class LeaseRuleTests
     [Fact]
     public void What_is_told_of_the_past_is_what_the_log_says_or_K5_is_broken()
     {
-        var rules = new AnswerRules(_changes, _leases, _marks);
+        var rules = new ResponseInvariants(_changes, _leases, _marks);
         Log(new Put("a"u8.ToArray(), "x"u8.ToArray()));
         Log(new Put("a"u8.ToArray(), "y"u8.ToArray()));
         Log(new Compact(2));
         var row = new KeyValue("a"u8.ToArray(), "x"u8.ToArray(), 2, 2, 1, 0);
-        Assert.Null(rules.Wrong(ReadAt(2), 0, Answer(CommandStatus.Ok, row)));
-        Assert.Null(rules.Wrong(ReadAt(1), 0, Answer(CommandStatus.Compacted)));
-        Assert.Null(rules.Wrong(ReadAt(4), 0, Answer(CommandStatus.FutureRevision)));
-        Assert.Equal("K5", rules.Wrong(ReadAt(3), 0, Answer(CommandStatus.Ok, row))?.Rule);
-        Assert.Equal("K5", rules.Wrong(ReadAt(2), 0, Answer(CommandStatus.Ok))?.Rule);
-        Assert.Equal("K5", rules.Wrong(ReadAt(2), 0, Answer(CommandStatus.Compacted))?.Rule);
+        Assert.Null(rules.FindViolation(ReadAt(2), 0, Answer(CommandStatus.Ok, row)));
+        Assert.Null(rules.FindViolation(ReadAt(1), 0, Answer(CommandStatus.Compacted)));
+        Assert.Null(rules.FindViolation(ReadAt(4), 0, Answer(CommandStatus.FutureRevision)));
+        Assert.Equal("K5", rules.FindViolation(ReadAt(3), 0, Answer(CommandStatus.Ok, row))?.Rule);
+        Assert.Equal("K5", rules.FindViolation(ReadAt(2), 0, Answer(CommandStatus.Ok))?.Rule);
+        Assert.Equal("K5", rules.FindViolation(ReadAt(2), 0, Answer(CommandStatus.Compacted))?.Rule);
         Assert.Empty(_broken);
     }
 
@@ -134,7 +134,7 @@ public class LeaseRuleTests
     {
         string? broken = null;
         var settings = new SimSettings();
-        var ends = new LeaseEnds(settings);
+        var ends = new LeaseExpiryInvariant(settings);
         ends.Attach(new SimWorld(1, null), (_, text) => broken = text);
         ends.Begin(1);
         ends.Applied(1, [Entry(1, new LeaseGrant(7, 1))], [default], 0);
@@ -153,7 +153,7 @@ public class LeaseRuleTests
     {
         string? broken = null;
         var settings = new SimSettings();
-        var ends = new LeaseEnds(settings);
+        var ends = new LeaseExpiryInvariant(settings);
         ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
         ends.Begin(1);
         ends.Ticked(1, 0);
@@ -172,7 +172,7 @@ public class LeaseRuleTests
     {
         string? broken = null;
         var settings = new SimSettings();
-        var ends = new LeaseEnds(settings);
+        var ends = new LeaseExpiryInvariant(settings);
         ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
         ends.Begin(1);
         ends.Ticked(1, Leads);
@@ -190,7 +190,7 @@ public class LeaseRuleTests
     public void An_acknowledged_renewal_that_then_fails_breaks_L4()
     {
         string? broken = null;
-        var ends = new LeaseEnds(new SimSettings());
+        var ends = new LeaseExpiryInvariant(new SimSettings());
         ends.Attach(new SimWorld(1, null), (rule, _) => broken = rule);
         ends.RenewalAnswered(new LogIndex(1), 5);
         ends.Applied(1, [Entry(1, new LeaseRenew(7))], [new CommandResult(CommandStatus.LeaseNotFound, 1)], 0);
@@ -200,7 +200,7 @@ public class LeaseRuleTests
     private static string? Proposal(SimSettings settings, long leadsFrom, long at)
     {
         string? broken = null;
-        var ends = new LeaseEnds(settings);
+        var ends = new LeaseExpiryInvariant(settings);
         ends.Attach(new SimWorld(1, null), (_, text) => broken = text);
         ends.Begin(1);
         ends.Applied(1, [Entry(1, new LeaseGrant(7, 1))], [default], 0);
@@ -221,7 +221,7 @@ public class LeaseRuleTests
     private static PlannedOperation ReadAt(long revision) =>
         new(1, 1, 0, [new Step(StepKind.ReadAt, "a", null, null) { Revision = revision }], false, false);
 
-    private static SimAnswer Answer(CommandStatus status, params KeyValue[] rows) =>
+    private static SimResponse Answer(CommandStatus status, params KeyValue[] rows) =>
         new(default, null, new RangeResult(status, 3, 2, rows, rows.Length, false));
 
     private static LogEntry Entry(ulong index, Command command)

@@ -147,10 +147,14 @@ public class LogRuleTests
     [Fact]
     public void A_match_index_that_falls_breaks_R5_unless_the_peer_lost_its_memory()
     {
-        Assert.NotNull(NeverBack.CheckMatch(1, 2, new LogIndex(5), new LogIndex(4), new LogIndex(9), mayForget: true));
-        Assert.NotNull(NeverBack.CheckMatch(1, 2, new LogIndex(5), LogIndex.Zero, new LogIndex(9), mayForget: false));
-        Assert.NotNull(NeverBack.CheckMatch(1, 2, new LogIndex(5), new LogIndex(5), new LogIndex(5), mayForget: false));
-        Assert.Null(NeverBack.CheckMatch(1, 2, new LogIndex(5), LogIndex.Zero, new LogIndex(1), mayForget: true));
+        Assert.NotNull(
+            MonotonicityInvariant.CheckMatch(1, 2, new LogIndex(5), new LogIndex(4), new LogIndex(9), mayForget: true));
+        Assert.NotNull(
+            MonotonicityInvariant.CheckMatch(1, 2, new LogIndex(5), LogIndex.Zero, new LogIndex(9), mayForget: false));
+        Assert.NotNull(MonotonicityInvariant.CheckMatch(
+            1, 2, new LogIndex(5), new LogIndex(5), new LogIndex(5), mayForget: false));
+        Assert.Null(
+            MonotonicityInvariant.CheckMatch(1, 2, new LogIndex(5), LogIndex.Zero, new LogIndex(1), mayForget: true));
     }
 
     [Fact]

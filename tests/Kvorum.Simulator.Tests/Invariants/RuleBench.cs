@@ -7,7 +7,7 @@ namespace Kvorum.Simulator.Tests;
 internal sealed class RuleBench
 {
     private static readonly GroupId Group = new(1);
-    private readonly Rules _rules = new(new SimSettings());
+    private readonly InvariantChecker _rules = new(new SimSettings());
     private readonly Dictionary<int, (ReplicaView View, ulong Write)> _nodes = [];
     private readonly Dictionary<ulong, int> _elected = [];
 
@@ -89,7 +89,7 @@ internal sealed class RuleBench
 
     public RuleBench Damage(int node, FaultKind kind)
     {
-        _rules.Struck(new Fault(1, kind, 0, 0, [node], 0));
+        _rules.FaultInjected(new Fault(1, kind, 0, 0, [node], 0));
         return this;
     }
 

@@ -115,7 +115,7 @@ public class StateRuleTests
     [Fact]
     public void Elections_without_end_break_V2_and_those_before_settling_do_not()
     {
-        var quiet = new QuietAfterSettling();
+        var quiet = new StableLeaderInvariant();
         quiet.Begin(settledAt: 100);
         Assert.All(Enumerable.Range(0, 50), term => Assert.Null(quiet.Elected(1, (ulong)term, now: 99, priority: 1)));
         Assert.Null(quiet.Elected(1, 60, now: 101, priority: 1));

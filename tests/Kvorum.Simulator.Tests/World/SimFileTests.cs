@@ -3,7 +3,7 @@ namespace Kvorum.Simulator.Tests;
 /// <summary>A file loses what was not synced, nothing else, and never more than a crash may take.</summary>
 public sealed class SimFileTests
 {
-    private static ChanceSource Chance(ulong seed) => new(new KeyedChance(seed), ChanceStream.Disk, 1);
+    private static RandomSequence Chance(ulong seed) => new(new KeyedRandom(seed), RandomStreamId.Disk, 1);
 
     [Fact]
     public void What_was_synced_survives_every_crash()

@@ -8,7 +8,7 @@ public sealed class SimWorldTests
     {
         var world = new SimWorld(1, null);
         var seen = new List<int>();
-        var order = new ChanceSource(new KeyedChance(3), ChanceStream.Plan, 0);
+        var order = new RandomSequence(new KeyedRandom(3), RandomStreamId.Plan, 0);
         var times = Enumerable.Range(0, 500).Select(_ => (long)order.Below(50)).ToArray();
         for (var i = 0; i < times.Length; i++)
         {
@@ -58,7 +58,7 @@ public sealed class SimWorldTests
     [Fact]
     public void An_exponential_draw_has_its_mean()
     {
-        var chance = new ChanceSource(new KeyedChance(5), ChanceStream.Network, 9);
+        var chance = new RandomSequence(new KeyedRandom(5), RandomStreamId.Network, 9);
         var mean = Enumerable.Range(0, 20_000).Average(_ => chance.Exponential(1_000));
 
         Assert.InRange(mean, 950, 1_100);

@@ -53,7 +53,7 @@ public sealed class ArchiveKillTests : IDisposable
             await writer;
             cluster.Nodes.ToList().ForEach(node => node.WipeDirectory());
 
-            var lost = archive.At(new Moment(), state =>
+            var lost = archive.At(new PointInTime(), state =>
             {
                 using var view = state.OpenView();
                 return acknowledged.Where(one => !view.TryGet(Encoding.UTF8.GetBytes(one.Key), view.Revision, out _))
@@ -112,7 +112,7 @@ public sealed class ArchiveKillTests : IDisposable
             var compared = 0;
             foreach (var (index, (revision, hash)) in states.Where(one => one.Value.Revision > 1).Shuffle())
             {
-                var restored = archive.At(new Moment(revision), state =>
+                var restored = archive.At(new PointInTime(revision), state =>
                 {
                     using var view = state.OpenView();
                     return (state.Index, state.StateHash, Keys: new HashQuery(0).Execute(view, default).Hash);

@@ -14,7 +14,7 @@ internal static class Archives
         () => Timeline.All(archive.Store, default) is [.., var newest]
             && newest.Survey(default) is { IsComplete: true } survey && survey.Periods[^1].End.Revision >= revision);
 
-    public static T At<T>(this ArchiveSource archive, Moment moment, Func<LogReplay, T> read)
+    public static T At<T>(this ArchiveSource archive, PointInTime moment, Func<LogReplay, T> read)
     {
         using var engine = MemoryEngine.Create();
         var replay = new ArchiveReplay(archive, engine, default);

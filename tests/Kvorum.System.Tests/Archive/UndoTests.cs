@@ -90,7 +90,7 @@ public sealed class UndoTests : IDisposable
 
             using var scratch = ReplayEngine.Temporary(isOnDisk: false);
             var foreign = Assert.Throws<Server.Archive.ArchiveException>(() => PastKeys.InArchive(
-                archive, scratch, "another cluster", KeyRange.All, new Moment(2), CancellationToken.None));
+                archive, scratch, "another cluster", KeyRange.All, new PointInTime(2), CancellationToken.None));
             Assert.Contains("name it with --timeline", foreign.Message);
         },
         $"--archive={_folder.At("archive")}");
@@ -161,8 +161,8 @@ public sealed class UndoTests : IDisposable
     {
         using (var draft = UndoPlan.Draft(Plan, new("", "p/", "1", ""), await client.PutAsync("q", "old"), 1, ""))
         {
-            draft.Add(new("p/a", "old", Lease: 0, Seen: 0));
-            draft.Add(new("p/b", "old", Lease: 0, Seen: 0));
+            draft.Add(new("p/a", "old", Lease: 0, ExpectedRevision: 0));
+            draft.Add(new("p/b", "old", Lease: 0, ExpectedRevision: 0));
             draft.Confirm();
         }
 

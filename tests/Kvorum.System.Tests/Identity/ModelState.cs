@@ -16,7 +16,7 @@ internal enum Listing
 
 /// <summary>A data directory.</summary>
 /// <param name="Log">A letter for each write, and a digit for each membership change.</param>
-internal sealed record ModelDisk(MemberNote Note, NodeIdentity Identity, Membership Membership, string Log = "")
+internal sealed record ModelDisk(MemberMetadata Note, NodeIdentity Identity, Membership Membership, string Log = "")
 {
     /// <summary>Identifies the first election that the log descends from; 0 before it. No node can see it.</summary>
     public ulong History { get; init; }
@@ -39,11 +39,12 @@ internal sealed record ModelDisk(MemberNote Note, NodeIdentity Identity, Members
     public IReadOnlyList<ServerMember> Members => Membership.Members.Count == 0 ? Note.Members :
         [.. Membership.Members.Select(one => World.MemberAt(World.IndexOf(one.Name), one.Node.Value))];
 
-    /// <summary>Whether its vote counts, as in <c>RaftNode.UpdateStandings</c>.</summary>
+    /// <summary>Whether its vote counts, as in <c>RaftNode.UpdateEligibility</c>.</summary>
     public bool MayVote => Self is { Incarnation: not 0 } named
         ? named.Incarnation == Identity.Incarnation
         : Identity.MayVote && !Note.IsJoined
-            && (History != 0 || !PeerLedger.Unmet(Identity, Note.Members.Select(member => member.Node)).Any());
+            && (History != 0
+                || !PeerIncarnationStore.Unmet(Identity, Note.Members.Select(member => member.Node)).Any());
 
     public string Key => $"{Note.ClusterId} {Note.Node} {Note.IsJoined} {Identity.Incarnation} {Identity.MayVote} "
         + string.Concat(Identity.Peers.Select(peer => $"{peer.Incarnation}{peer.IsReplaced}").Order())

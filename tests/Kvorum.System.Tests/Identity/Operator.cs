@@ -193,7 +193,7 @@ internal static class Operator
     private static ModelDisk Restore(World world, int node, Act act)
     {
         var options = World.OptionsOf(node, act is Act.RestoreAsMember ? Listing.AllMembers : Listing.OnlyItself);
-        var note = MemberNote.Initial(options, world.RestoreName).WithFormerMembers(world.Backup!.Members);
+        var note = MemberMetadata.Initial(options, world.RestoreName).WithFormerMembers(world.Backup!.Members);
         return world.NewDisk(node, note, world.Backup.Writes) with { IsMistake = act is Act.RestoreAloneWithFullList };
     }
 }

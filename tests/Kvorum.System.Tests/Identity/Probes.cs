@@ -2,7 +2,7 @@ using Kvorum.Server;
 
 namespace Kvorum.SystemTests.Identity;
 
-/// <summary>One round of <see cref="IdentityWatch"/>, decided by <see cref="IdentityRule"/>.</summary>
+/// <summary>One round of <see cref="IdentityMonitor"/>, decided by <see cref="IdentityRule"/>.</summary>
 internal static class Probes
 {
     public static ILookup<IdentityVerdict, Respondent> Ask(
@@ -31,7 +31,7 @@ internal static class Probes
             return;
         }
 
-        // The first case is that of MembershipWatch: most other members say that this node is not one of them.
+        // The first case is that of MembershipMonitor: most other members say that this node is not one of them.
         var denials = refusals.Count(one => one.From == node && one.Verdict is PeerVerdict.NotAMember);
         if ((2 * denials > own.Members.Count - 1 && process.Links == 0)
             || (world.Setup.IsOld(node) && verdicts.Contains(IdentityVerdict.WaitForMembers)))

@@ -120,7 +120,7 @@ internal sealed class RealMachines(ModelSetup setup, string oldProgram) : IDispo
     /// <returns>Null while the node starts, stops or takes part in a membership change.</returns>
     private async Task<Outcome?> ObserveAsync(int node, World world)
     {
-        var isReplaced = File.Exists(Path.Combine(DataOf(node), IdentityWatch.ReplacedFileName));
+        var isReplaced = File.Exists(Path.Combine(DataOf(node), IdentityMonitor.ReplacedFileName));
         var files = new Outcome(isReplaced, SplitRecord.Read(DataOf(node)).Length > 0);
         if (_processes[node] is not { HasExited: false })
         {

@@ -18,7 +18,7 @@ internal static class Starts
         var start = state.CaseFor(options);
         var disk = start switch
         {
-            StartCase.Bootstrap => world.NewDisk(node, MemberNote.Initial(options, snapshot: null)),
+            StartCase.Bootstrap => world.NewDisk(node, MemberMetadata.Initial(options, snapshot: null)),
             StartCase.Join => Join(world, node),
             StartCase.Force => Force(world, node),
             StartCase.Restart => Restart(world, node),
@@ -50,7 +50,7 @@ internal static class Starts
         .Where(other => world.Reaches(node, other) && world.Serves(other))
         .Select(other => world.Process(other).Leader).FirstOrDefault();
 
-    public static ModelDisk NewDisk(this World world, int node, MemberNote note, string writes = "")
+    public static ModelDisk NewDisk(this World world, int node, MemberMetadata note, string writes = "")
     {
         var members = note.Members.Select(one => MemberRecord.Of(new NodeId(one.Node)) with { Name = one.Name });
         return new(
@@ -99,15 +99,15 @@ internal static class Starts
             return disk.CanBeForced() ? disk : null;
         }
 
-        var origin = MemberNote.ForcedPrefix + world.Machines[node].LastRandom;
-        var note = MemberNote.Initial(World.OptionsOf(node, Listing.OnlyItself), origin)
+        var origin = MemberMetadata.ForcedPrefix + world.Machines[node].LastRandom;
+        var note = MemberMetadata.Initial(World.OptionsOf(node, Listing.OnlyItself), origin)
             .WithFormerMembers(disk.Members.Concat(disk.Note.FormerMembers ?? []));
         return IsRefused(world, node, note)
             ? null
             : world.NewDisk(node, note, disk.Writes) with { SplitClusters = world.Disk(node).SplitClusters };
     }
 
-    private static bool IsRefused(World world, int node, MemberNote note)
+    private static bool IsRefused(World world, int node, MemberMetadata note)
     {
         var disk = world.Disk(node);
         var options = world.Options(node);

@@ -34,7 +34,7 @@ public sealed class RestoreTests : IDisposable
             var import = new EtcdImportOptions { MayLackHash = i > 3 };
             Assert.Equal(
                 ReleasedData.First.KeyCount, EtcdImport.Run(Options($"{Volume}/{i}"), source, import).KeyCount);
-            return MemberNote.Load($"{Volume}/{i}")?.ClusterId;
+            return MemberMetadata.Load($"{Volume}/{i}")?.ClusterId;
         });
         Assert.NotNull(Assert.Single(clusters.Distinct()));
     }
@@ -137,7 +137,7 @@ public sealed class RestoreTests : IDisposable
         Assert.Contains("found 'lock'", Assert.Throws<IOException>(Restore).Message);
         File.Move($"{Volume}/lock", $"{Volume}/.keep");
         Restore();
-        Assert.NotNull(MemberNote.Load(Volume));
+        Assert.NotNull(MemberMetadata.Load(Volume));
         Assert.False(File.Exists($"{Volume}/{RestoreTarget.MarkerName}"));
 
         void Restore() => EtcdImport.Run(Options(link), source);

@@ -115,7 +115,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         await AssertContentAsync(Restore("latest", new(), key), data, hash, lease);
         await AssertKeysAsync(Restore("earlier", new(700), key), "at700.json");
 
-        KvorumNode Restore(string name, Moment moment, string? keyPath)
+        KvorumNode Restore(string name, PointInTime moment, string? keyPath)
         {
             using var archive = ArchiveSource.Open(_directory.At("archive"), keyPath, timeline: null);
             using var export = ArchiveExport.Create(archive, moment, Options(name, engine), default);
@@ -131,7 +131,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
         var directory = Repository.At("tests/Kvorum.System.Tests/Released/8ebd899");
         Assert.Equal(
             new ClusterFile(3, 18100, "up-6ee91504aed04e70"),
-            ClusterFile.OpenOrDraw(new UpSettings(directory, null, null, IsLab: false, "table")));
+            ClusterFile.LoadOrCreate(new UpSettings(directory, null, null, IsLab: false, "table")));
     }
 
     /// <summary>strace kills the conversion at its first such system call, then at its second, and so on.</summary>
@@ -186,7 +186,7 @@ public sealed class ReleasedDataTests : IAsyncDisposable
 
     private KvorumNode Open(string name, string engine)
     {
-        var note = MemberNote.Load(_directory.At(name));
+        var note = MemberMetadata.Load(_directory.At(name));
         Assert.NotNull(note);
         var transport = new InProcessTransport(note.Node);
         var options = NodeSettings.Of(Options(name, engine), note);

@@ -321,7 +321,7 @@ public sealed class EtcdSettingsTests : IDisposable
         var (own, other) = ($"{name}.kvorum", _directory.At("other"));
         var flags = new Dictionary<string, string> { ["name"] = name };
         var variables = new Dictionary<string, string> { ["ETCD_DATA_DIR"] = other, ["ETCD_CLIENT_CERT_AUTH"] = "1" };
-        var note = MemberNote.Initial(Read(flags).ToServerOptions(), snapshot: null);
+        var note = MemberMetadata.Initial(Read(flags).ToServerOptions(), snapshot: null);
         Assert.Equal(other, Read(flags, variables).DataDir);
         try
         {

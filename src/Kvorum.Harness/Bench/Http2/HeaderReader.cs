@@ -9,7 +9,7 @@ internal sealed class HeaderReader
     private const int TableBytesMax = 4096;
 
     /// <summary>The static table (RFC 7541, appendix A).</summary>
-    private static readonly HeaderField[] Known =
+    private static readonly HeaderField[] StaticTable =
     [
         new(":authority", ""), new(":method", "GET"), new(":method", "POST"), new(":path", "/"),
         new(":path", "/index.html"), new(":scheme", "http"), new(":scheme", "https"), new(":status", "200"),
@@ -30,8 +30,8 @@ internal sealed class HeaderReader
     ];
 
     /// <summary>The dynamic table, oldest entry first.</summary>
-    private readonly List<HeaderField> _added = [];
-    private int _addedBytes;
+    private readonly List<HeaderField> _dynamicTable = [];
+    private int _dynamicTableBytes;
     private int _tableBytesMax = TableBytesMax;
 
     /// <summary>Decodes a header block and passes its fields to <paramref name="stream"/>.</summary>
@@ -70,28 +70,28 @@ internal sealed class HeaderReader
 
     private void Add(HeaderField field)
     {
-        _added.Add(field);
-        _addedBytes += field.Bytes;
+        _dynamicTable.Add(field);
+        _dynamicTableBytes += field.Bytes;
         Shrink();
     }
 
     private void Shrink()
     {
         var gone = 0;
-        while (_addedBytes > _tableBytesMax)
+        while (_dynamicTableBytes > _tableBytesMax)
         {
-            _addedBytes -= _added[gone++].Bytes;
+            _dynamicTableBytes -= _dynamicTable[gone++].Bytes;
         }
 
-        _added.RemoveRange(0, gone);
+        _dynamicTable.RemoveRange(0, gone);
     }
 
     private HeaderField FieldAt(int index) => index switch
     {
-        > 0 when index <= Known.Length => Known[index - 1],
-        > 0 when index <= Known.Length + _added.Count => _added[^(index - Known.Length)],
+        > 0 when index <= StaticTable.Length => StaticTable[index - 1],
+        > 0 when index <= StaticTable.Length + _dynamicTable.Count => _dynamicTable[^(index - StaticTable.Length)],
         _ => throw new InvalidDataException(
-            $"Header field: expected one of {Known.Length + _added.Count}, found number {index}."),
+            $"Header field: expected one of {StaticTable.Length + _dynamicTable.Count}, found number {index}."),
     };
 
     private HeaderField Literal(ref ReadOnlySpan<byte> block, int prefixBits)
@@ -103,7 +103,7 @@ internal sealed class HeaderReader
 
     private static string Text(ref ReadOnlySpan<byte> block)
     {
-        var isShortened = !block.IsEmpty && block[0] >= 0x80;
+        var isHuffman = !block.IsEmpty && block[0] >= 0x80;
         var length = Number(ref block, prefixBits: 7);
         if (length > block.Length)
         {
@@ -112,7 +112,7 @@ internal sealed class HeaderReader
 
         var text = block[..length];
         block = block[length..];
-        return isShortened ? HuffmanText.Decode(text) : Encoding.Latin1.GetString(text);
+        return isHuffman ? HuffmanText.Decode(text) : Encoding.Latin1.GetString(text);
     }
 
     /// <summary>Reads an HPACK integer with a prefix of the given length (RFC 7541 §5.1).</summary>

@@ -50,10 +50,10 @@ internal sealed class HeaderWriter(string authority, string? token)
 
     private void Write(MemoryStream block, string name, string value, int knownName)
     {
-        var place = _sent.IndexOf((name, value));
-        if (place >= 0)
+        var position = _sent.IndexOf((name, value));
+        if (position >= 0)
         {
-            block.WriteByte((byte)(0x80 | (KnownFields + _sent.Count - place)));
+            block.WriteByte((byte)(0x80 | (KnownFields + _sent.Count - position)));
             return;
         }
 

@@ -60,7 +60,7 @@ public sealed record SetMigration(Migration Next) : MigrationCommand
                 Next.Revision >= Math.Max(kv.Revision, now.Revision),
             ({ Phase: not MigrationPhase.Copying }, MigrationPhase.Compared) => Next.Revision <= kv.Revision,
             ({ Phase: MigrationPhase.Compared }, MigrationPhase.Finished) => Next.Revision == kv.Revision
-                && kv.HasRoomForLeases(Leases.Count(lease => kv.FindLease(lease.Id) is null)),
+                && kv.HasCapacityForLeases(Leases.Count(lease => kv.FindLease(lease.Id) is null)),
             (_, var next) => next is MigrationPhase.Failed,
         };
         if (!isAllowed)

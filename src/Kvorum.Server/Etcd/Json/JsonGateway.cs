@@ -130,7 +130,7 @@ internal sealed class JsonGateway
 
             call = new GrpcCall(
                 http, GrpcCall.TimeoutOf(http.Request), isJson: true,
-                method.MayLast ? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use);
+                method.IsLongRunning ? _context.Lifetime.NodeStreamsEnd : null, _context, method.Use);
             call.Enter();
             await call.AuthorizeAsync(method.Access, method.Name).ConfigureAwait(false);
             var pipe = new JsonPipe(http, call, method.IsStreaming) { Counters = counters };

@@ -55,13 +55,13 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
                     }
 
                     var text = read.Buffer.Slice(0, scanner.Length);
-                    var isWhole = scanner.IsComplete || read.IsCompleted;
+                    var isComplete = scanner.IsComplete || read.IsCompleted;
                     await memory
-                        .ReserveOpenBodyAsync(text.Length, isWhole ? text.Length : lengthMax, MemoryCosts.BodyCopies)
+                        .ReserveOpenBodyAsync(text.Length, isComplete ? text.Length : lengthMax, MemoryCosts.BodyCopies)
                         .ConfigureAwait(false);
-                    consumed = isWhole ? text.End : text.Start;
+                    consumed = isComplete ? text.End : text.Start;
                     examined = text.End;
-                    if (isWhole)
+                    if (isComplete)
                     {
                         Counters?.CountReceived(text.Length);
                         memory.ShrinkBody(text.Length * MemoryCosts.BodyCopies);

@@ -75,16 +75,16 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     /// <param name="detail">The error message; null on success.</param>
     public async Task EndAsync(GrpcStatusCode code, string? detail)
     {
-        using var patience = new CancellationTokenSource(ServerLimits.DrainTimeout);
+        using var timeout = new CancellationTokenSource(ServerLimits.DrainTimeout);
         try
         {
             if (socket.State is WebSocketState.Open or WebSocketState.CloseReceived)
             {
-                await SayEndAsync(code, detail, patience.Token).ConfigureAwait(false);
+                await SendCloseAsync(code, detail, timeout.Token).ConfigureAwait(false);
             }
 
             _listening ??= ListenAsync();
-            await _listening.WaitAsync(patience.Token).ConfigureAwait(false);
+            await _listening.WaitAsync(timeout.Token).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is WebSocketException or OperationCanceledException)
         {
@@ -125,7 +125,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         _ => WebSocketCloseStatus.InternalServerError,
     };
 
-    private async Task SayEndAsync(GrpcStatusCode code, string? detail, CancellationToken cancel)
+    private async Task SendCloseAsync(GrpcStatusCode code, string? detail, CancellationToken cancel)
     {
         if (detail is not null)
         {

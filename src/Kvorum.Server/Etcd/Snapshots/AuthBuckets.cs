@@ -126,6 +126,6 @@ internal static class AuthBuckets
     {
         var name = Encoding.UTF8.GetString(row.Key.Span);
         var problem = Utf8.IsValid(row.Key.Span) ? AuthLimits.CheckName(name) : "a name is not UTF-8";
-        return problem is null ? name : throw new InvalidDataException($"{problem} in {TypedText.Quote(name)}");
+        return problem is null ? name : throw new InvalidDataException($"{problem} in {UserInputText.Quote(name)}");
     }
 }

@@ -27,7 +27,7 @@ internal static class BoltFormat
     public const ushort FreelistKind = 0x10;
 
     /// <summary>The flag of a leaf element whose value is a bucket.</summary>
-    public const uint BucketMark = 0x01;
+    public const uint BucketFlag = 0x01;
 
     /// <summary>The size of a meta page's content, after the page header.</summary>
     public const int MetaBytes = 64;
@@ -35,12 +35,12 @@ internal static class BoltFormat
     private const uint Magic = 0xED0C_DAED;
     private const uint Version = 2;
 
-    public static void WritePageHeader(Span<byte> page, ulong number, ushort kind, int count, int furtherPages)
+    public static void WritePageHeader(Span<byte> page, ulong number, ushort kind, int count, int overflowPages)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(page, number);
         BinaryPrimitives.WriteUInt16LittleEndian(page[8..], kind);
         BinaryPrimitives.WriteUInt16LittleEndian(page[10..], checked((ushort)count));
-        BinaryPrimitives.WriteUInt32LittleEndian(page[12..], (uint)furtherPages);
+        BinaryPrimitives.WriteUInt32LittleEndian(page[12..], (uint)overflowPages);
     }
 
     /// <summary>

@@ -16,11 +16,11 @@ internal sealed class BoltPage(ushort kind)
 
     public ReadOnlySpan<byte> FirstKey => _elements.Count > 0 ? _bytes.AsSpan(0, _elements[0].KeyLength) : [];
 
-    public bool HasRoomFor(int keyLength, int valueLength) =>
+    public bool HasSpaceFor(int keyLength, int valueLength) =>
         SizeOf(_elements.Count + 1, _used + keyLength + valueLength) <= BoltFormat.PageBytes;
 
-    /// <param name="mark">The element's flags in a leaf; the child's page number in a branch.</param>
-    public void Add(ulong mark, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    /// <param name="flagsOrChild">The element's flags in a leaf; the child's page number in a branch.</param>
+    public void Add(ulong flagsOrChild, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var length = key.Length + value.Length;
         if (_bytes.Length - _used < length)
@@ -31,7 +31,7 @@ internal sealed class BoltPage(ushort kind)
         key.CopyTo(_bytes.AsSpan(_used));
         value.CopyTo(_bytes.AsSpan(_used + key.Length));
         _used += length;
-        _elements.Add(new Element(mark, key.Length, value.Length));
+        _elements.Add(new Element(flagsOrChild, key.Length, value.Length));
     }
 
     /// <summary>Writes the first elements as one page, and keeps the rest for the next.</summary>
@@ -73,7 +73,7 @@ internal sealed class BoltPage(ushort kind)
             var output = page.Slice(start, BoltFormat.ElementBytes);
             if (kind == BoltFormat.LeafKind)
             {
-                BinaryPrimitives.WriteUInt32LittleEndian(output, (uint)element.Mark);
+                BinaryPrimitives.WriteUInt32LittleEndian(output, (uint)element.FlagsOrChild);
                 BinaryPrimitives.WriteUInt32LittleEndian(output[4..], (uint)(key - start));
                 BinaryPrimitives.WriteUInt32LittleEndian(output[8..], (uint)element.KeyLength);
                 BinaryPrimitives.WriteUInt32LittleEndian(output[12..], (uint)element.ValueLength);
@@ -82,7 +82,7 @@ internal sealed class BoltPage(ushort kind)
             {
                 BinaryPrimitives.WriteUInt32LittleEndian(output, (uint)(key - start));
                 BinaryPrimitives.WriteUInt32LittleEndian(output[4..], (uint)element.KeyLength);
-                BinaryPrimitives.WriteUInt64LittleEndian(output[8..], element.Mark);
+                BinaryPrimitives.WriteUInt64LittleEndian(output[8..], element.FlagsOrChild);
             }
 
             start += BoltFormat.ElementBytes;
@@ -90,7 +90,7 @@ internal sealed class BoltPage(ushort kind)
         }
     }
 
-    private readonly record struct Element(ulong Mark, int KeyLength, int ValueLength)
+    private readonly record struct Element(ulong FlagsOrChild, int KeyLength, int ValueLength)
     {
         public int Length => KeyLength + ValueLength;
     }

@@ -109,38 +109,38 @@ internal sealed class BoltReader
         var path = new Stack<(Page Page, int Next)>();
         path.Push((ReadPage(root), 0));
         var pagesRead = 1UL;
-        while (path.TryPop(out var place))
+        while (path.TryPop(out var position))
         {
-            if (place.Page.IsLeaf)
+            if (position.Page.IsLeaf)
             {
-                foreach (var row in RowsOf(place.Page))
+                foreach (var row in RowsOf(position.Page))
                 {
                     yield return row;
                 }
             }
-            else if (place.Next < place.Page.Count)
+            else if (position.Next < position.Page.Count)
             {
                 pagesRead++;
-                path.Push((place.Page, place.Next + 1));
+                path.Push((position.Page, position.Next + 1));
                 Require(path.Count <= DepthMax && pagesRead <= _extent.PageCount, "a tree", "a page cycle");
-                path.Push((ReadPage(ChildOf(place.Page, place.Next)), 0));
+                path.Push((ReadPage(ChildOf(position.Page, position.Next)), 0));
             }
         }
     }
 
-    private static ulong ChildOf(Page page, int place)
+    private static ulong ChildOf(Page page, int position)
     {
         var element = page.Bytes.Span.Slice(
-            BoltFormat.PageHeaderBytes + (place * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
+            BoltFormat.PageHeaderBytes + (position * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
         return BinaryPrimitives.ReadUInt64LittleEndian(element[8..]);
     }
 
     private IEnumerable<BucketRow> RowsOf(Page page)
     {
         Require(page.IsLeaf, "a leaf", "a branch");
-        for (var place = 0; place < page.Count; place++)
+        for (var position = 0; position < page.Count; position++)
         {
-            var start = BoltFormat.PageHeaderBytes + (place * BoltFormat.ElementBytes);
+            var start = BoltFormat.PageHeaderBytes + (position * BoltFormat.ElementBytes);
             var element = page.Bytes.Span.Slice(start, BoltFormat.ElementBytes);
             var key = start + (long)BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
             var keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);

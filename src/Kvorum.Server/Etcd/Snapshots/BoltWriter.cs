@@ -30,14 +30,14 @@ internal sealed class BoltWriter
 
     /// <param name="extent">The result of <see cref="End"/> in the first pass; any value during that pass.</param>
     /// <param name="sums">The page checksums from the first pass; null during that pass.</param>
-    public BoltWriter(BoltExtent extent, BlockSums? sums = null)
+    public BoltWriter(BoltExtent extent, BlockChecksums? sums = null)
     {
         var head = Output.GetSpan((int)_nextPage * BoltFormat.PageBytes)[..((int)_nextPage * BoltFormat.PageBytes)];
         head.Clear();
         BoltFormat.WriteMeta(head, 0, extent, FreelistPage);
         BoltFormat.WriteMeta(head[BoltFormat.PageBytes..], 1, extent, FreelistPage);
         BoltFormat.WritePageHeader(head[(2 * BoltFormat.PageBytes)..], FreelistPage, BoltFormat.FreelistKind, 0, 0);
-        sums?.WriteTo(head[BlockSums.Offset..]);
+        sums?.WriteTo(head[BlockChecksums.Offset..]);
         Output.Advance(head.Length);
     }
 
@@ -58,21 +58,21 @@ internal sealed class BoltWriter
         foreach (var (name, rootPage) in _buckets)
         {
             BinaryPrimitives.WriteUInt64LittleEndian(bucket, rootPage);
-            Put(BoltFormat.BucketMark, name, bucket);
+            Put(BoltFormat.BucketFlag, name, bucket);
         }
 
         var root = EndTree();
         return new BoltExtent(root, _nextPage);
     }
 
-    private void Put(uint mark, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void Put(uint flags, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (_leaf.Count > 0 && !_leaf.HasRoomFor(key.Length, value.Length))
+        if (_leaf.Count > 0 && !_leaf.HasSpaceFor(key.Length, value.Length))
         {
             WritePage(_leaf, _leaf.Count, level: 0);
         }
 
-        _leaf.Add(mark, key, value);
+        _leaf.Add(flags, key, value);
     }
 
     /// <summary>Writes the last, partly filled page of each level.</summary>
@@ -107,7 +107,7 @@ internal sealed class BoltWriter
         }
 
         var parent = _branches[level];
-        if (parent.Count > ChildrenMin && !parent.HasRoomFor(firstKey.Length, 0))
+        if (parent.Count > ChildrenMin && !parent.HasSpaceFor(firstKey.Length, 0))
         {
             // Keep one child for the next branch page, so that it has at least two.
             WritePage(parent, parent.Count - 1, level + 1);

@@ -26,7 +26,7 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
     private const int WriteBytes = 1 << 20;
 
     private readonly List<SortedRun> _runs = [];
-    private readonly List<Place> _places = [];
+    private readonly List<RowLocation> _locations = [];
     private byte[] _batch = new byte[batchBytes];
     private byte[] _value = [];
     private int _used;
@@ -34,13 +34,13 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
     public bool Visit(in Row row)
     {
         cancel.ThrowIfCancellationRequested();
-        var room = HeadBytes + EtcdRow.RevisionBytesMax + EtcdRow.ValueBytesMax(row);
-        if (_batch.Length - _used < room)
+        var bytesNeeded = HeadBytes + EtcdRow.RevisionBytesMax + EtcdRow.ValueBytesMax(row);
+        if (_batch.Length - _used < bytesNeeded)
         {
             WriteRun();
-            if (_batch.Length < room)
+            if (_batch.Length < bytesNeeded)
             {
-                _batch = new byte[room];
+                _batch = new byte[bytesNeeded];
             }
         }
 
@@ -52,7 +52,7 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
         BinaryPrimitives.WriteInt32LittleEndian(output[sizeof(int)..], storedLength);
         output[HeadBytes - 1] = (byte)revisionLength;
         var length = HeadBytes + revisionLength + storedLength;
-        _places.Add(new Place(row.Header.Mod, _used, length));
+        _locations.Add(new RowLocation(row.Header.Mod, _used, length));
         _used += length;
         return true;
     }
@@ -84,19 +84,19 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
 
     private void WriteRun()
     {
-        if (_places.Count == 0)
+        if (_locations.Count == 0)
         {
             return;
         }
 
-        var places = CollectionsMarshal.AsSpan(_places);
-        places.Sort();
+        var locations = CollectionsMarshal.AsSpan(_locations);
+        locations.Sort();
         var start = file.Length;
         var output = new byte[WriteBytes];
         var written = 0;
-        foreach (var place in places)
+        foreach (var location in locations)
         {
-            var row = _batch.AsSpan(place.Offset, place.Length);
+            var row = _batch.AsSpan(location.Offset, location.Length);
             if (output.Length - written < row.Length)
             {
                 file.Append(output.AsSpan(0, written));
@@ -115,13 +115,13 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
 
         file.Append(output.AsSpan(0, written));
         _runs.Add(new SortedRun(start, file.Length));
-        _places.Clear();
+        _locations.Clear();
         _used = 0;
     }
 
-    private readonly record struct Place(Revision Revision, int Offset, int Length) : IComparable<Place>
+    private readonly record struct RowLocation(Revision Revision, int Offset, int Length) : IComparable<RowLocation>
     {
-        public int CompareTo(Place other) => Revision.CompareTo(other.Revision);
+        public int CompareTo(RowLocation other) => Revision.CompareTo(other.Revision);
     }
 }
 

@@ -42,7 +42,7 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
             });
         }
 
-        var sums = new BlockSums();
+        var sums = new BlockChecksums();
         var found = HashOf(file.Length - (hasHash ? HashBytes : 0), sums, onProgress);
         if (hasHash)
         {
@@ -51,15 +51,15 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
             if (!expected.AsSpan().SequenceEqual(found))
             {
                 throw new InvalidDataException(
-                    $"{path} is damaged{PlaceOf(sums)}: expected SHA-256 {Convert.ToHexStringLower(expected)}, "
-                    + $"found {Convert.ToHexStringLower(found)}.");
+                    $"{path} is damaged{LocateCorruption(sums)}: expected SHA-256 "
+                    + $"{Convert.ToHexStringLower(expected)}, found {Convert.ToHexStringLower(found)}.");
             }
         }
 
         return (Convert.ToHexStringLower(found), hasHash);
     }
 
-    private byte[] HashOf(long length, BlockSums sums, Action<long> onProgress)
+    private byte[] HashOf(long length, BlockChecksums sums, Action<long> onProgress)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[1 << 20];
@@ -80,10 +80,10 @@ internal sealed class SnapshotCheck(FileStream file, string path, BoltReader dat
     /// <summary>
     /// Describes where the corruption is, such as " between offset 8192 and 12288"; empty if unknown.
     /// </summary>
-    private string PlaceOf(BlockSums sums)
+    private string LocateCorruption(BlockChecksums sums)
     {
         var table = new byte[BoltFormat.PageBytes - BoltFormat.PageHeaderBytes];
-        file.Position = BlockSums.Offset;
+        file.Position = BlockChecksums.Offset;
         if (file.ReadAtLeast(table, table.Length, throwOnEndOfStream: false) == table.Length
             && sums.FindDamage(table) is { } damage)
         {

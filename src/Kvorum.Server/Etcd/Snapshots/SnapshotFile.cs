@@ -30,7 +30,7 @@ internal sealed class SnapshotFile : IDisposable
     private readonly AuthState _auth;
     private readonly IReadOnlyList<BucketRow> _members;
     private readonly IReadOnlyList<BucketRow> _meta;
-    private readonly BlockSums _sums = new();
+    private readonly BlockChecksums _sums = new();
     private readonly BoltExtent _extent;
 
     private SnapshotFile(

@@ -19,7 +19,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
     private const int LayersMax = 3;
 
     /// <summary>The maximum number of node metadata files to track while reading an archive; a node has two.</summary>
-    private const int NotesMax = 1_024;
+    private const int MetadataFilesMax = 1_024;
 
     private const string NodeDirectory = "a data directory of Kvorum. Start it with 'kvorum serve'; 'kvorum snapshot "
         + "save' backs it up. If it cannot start, use 'kvorum snapshot salvage'.";
@@ -88,12 +88,13 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
     /// Whether an archived database is inside a Kvorum node's directory, and therefore only that node's initial state.
     /// As for an unpacked directory, a member/snap/db that no node has converted is exempt.
     /// </summary>
-    /// <param name="notes">The entries named member.json, identity or etcd-restore.</param>
-    private static bool IsOutdated(string database, HashSet<string> notes) => notes
-        .Where(note => note.EndsWith($"/{DataPathCheck.MemberFileName}", StringComparison.Ordinal))
-        .Select(note => note[..^DataPathCheck.MemberFileName.Length])
-        .Any(node => database.StartsWith(node, StringComparison.Ordinal) && notes.Contains($"{node}identity")
-            && (database != $"{node}member/snap/db" || notes.Contains(node + DataPathCheck.EtcdRestoreFileName)));
+    /// <param name="metadataFiles">The entries named member.json, identity or etcd-restore.</param>
+    private static bool IsOutdated(string database, HashSet<string> metadataFiles) => metadataFiles
+        .Where(metadataFile => metadataFile.EndsWith($"/{DataPathCheck.MemberFileName}", StringComparison.Ordinal))
+        .Select(metadataFile => metadataFile[..^DataPathCheck.MemberFileName.Length])
+        .Any(node => database.StartsWith(node, StringComparison.Ordinal) && metadataFiles.Contains($"{node}identity")
+            && (database != $"{node}member/snap/db"
+                || metadataFiles.Contains(node + DataPathCheck.EtcdRestoreFileName)));
 
     /// <summary>An entry's name in the form /a/b.</summary>
     private static string Normalize(string name) =>
@@ -173,14 +174,14 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         try
         {
             var head = new byte[SnapshotFormat.HeadBytes];
-            var notes = new HashSet<string>();
+            var metadataFiles = new HashSet<string>();
             foreach (var (name, content) in entries)
             {
                 if (name.Split('/', '\\')[^1] is DataPathCheck.MemberFileName or DataPathCheck.EtcdRestoreFileName
                         or "identity"
-                    && notes.Count < NotesMax)
+                    && metadataFiles.Count < MetadataFilesMax)
                 {
-                    notes.Add(Normalize(name));
+                    metadataFiles.Add(Normalize(name));
                 }
 
                 var count = content.ReadAtLeast(head, head.Length, throwOnEndOfStream: false);
@@ -188,17 +189,19 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
                 {
                     found = found is { } first
                         ? throw new InvalidDataException(
-                            $"expected one snapshot in the archive, found {TypedText.Quote(first.Name)} and "
-                            + $"{TypedText.Quote(name)}. Extract the one to restore.")
+                            $"expected one snapshot in the archive, found {UserInputText.Quote(first.Name)} and "
+                            + $"{UserInputText.Quote(name)}. Extract the one to restore.")
                         : (name, Spool(head.AsSpan(0, count), content));
                 }
             }
 
-            if (found is { } only ? IsOutdated(Normalize(only.Name), notes) : notes.Count > 0)
+            if (found is { } only ? IsOutdated(Normalize(only.Name), metadataFiles) : metadataFiles.Count > 0)
             {
                 throw new InvalidDataException(
                     $"expected a snapshot in the archive, found {NodeDirectory} Unpack it first."
-                    + (found is null ? "" : $" {TypedText.Quote(found.Value.Name)} lacks the node's later writes."));
+                    + (found is null
+                    ? ""
+                    : $" {UserInputText.Quote(found.Value.Name)} lacks the node's later writes."));
             }
 
             return found?.File ?? throw new InvalidDataException("expected a snapshot in the archive, found none.");

@@ -41,12 +41,13 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
         {
             if (reader.StoredLength == reader.ValueLength)
             {
-                reader.Read(Room(ref value, reader.ValueLength));
+                reader.Read(EnsureCapacity(ref value, reader.ValueLength));
             }
             else
             {
-                reader.Read(Room(ref stored, reader.StoredLength));
-                if (!codec.TryDecode(stored.AsSpan(0, reader.StoredLength), Room(ref value, reader.ValueLength)))
+                reader.Read(EnsureCapacity(ref stored, reader.StoredLength));
+                if (!codec.TryDecode(
+                    stored.AsSpan(0, reader.StoredLength), EnsureCapacity(ref value, reader.ValueLength)))
                 {
                     throw new IOException("Scratch file: a compressed row is corrupt. Check the data disk.");
                 }
@@ -64,7 +65,7 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
         }
     }
 
-    private static Span<byte> Room(ref byte[] buffer, int length)
+    private static Span<byte> EnsureCapacity(ref byte[] buffer, int length)
     {
         if (buffer.Length < length)
         {

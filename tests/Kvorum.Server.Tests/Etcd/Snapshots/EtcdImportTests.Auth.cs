@@ -27,7 +27,7 @@ public sealed partial class EtcdImportTests
         await SaveAsync();
         var result = EtcdImport.Run(_cluster.Options(1), Snapshot);
         Assert.Equal((3, 3, isEnabled), (result.UserCount, result.RoleCount, result.IsAuthEnabled));
-        Assert.Equal(ClusterVersion.Authentication, MemberNote.Load(_cluster.Options(1).DataPath)?.Format);
+        Assert.Equal(ClusterVersion.Authentication, MemberMetadata.Load(_cluster.Options(1).DataPath)?.Format);
 
         var node = (await _cluster.StartAsync(_cluster.Options(1))).Node;
         using var capture = await node.CaptureAsync(Cancel);

@@ -15,7 +15,7 @@ public sealed partial class EtcdImportTests
         await SaveWithQuotasAsync();
         EtcdImport.Run(_cluster.Options(1), Snapshot);
 
-        Assert.Equal(ClusterVersion.Quotas, MemberNote.Load(_cluster.Options(1).DataPath)?.Format);
+        Assert.Equal(ClusterVersion.Quotas, MemberMetadata.Load(_cluster.Options(1).DataPath)?.Format);
         var node = (await _cluster.StartAsync(_cluster.Options(1))).Node;
         using var capture = await node.CaptureAsync(Cancel);
         Assert.Equal(Quotas, node.Quotas.All);

@@ -125,7 +125,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
                 },
                 Cancel)));
             Assert.Equal(1, made.Sum());
-            Assert.NotNull(MemberNote.Load(options.DataPath));
+            Assert.NotNull(MemberMetadata.Load(options.DataPath));
             Assert.True(File.Exists(Path.Combine(options.DataPath, "identity")));
             Directory.Delete(options.DataPath, recursive: true);
         }
@@ -138,7 +138,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
         await SaveAsync();
         var options = _cluster.Options(1);
         EtcdImport.Run(options, Snapshot);
-        File.Delete(Path.Combine(options.DataPath, MemberNote.FileName));
+        File.Delete(Path.Combine(options.DataPath, MemberMetadata.FileName));
         var failure = await Assert.ThrowsAnyAsync<IOException>(() => _cluster.StartAsync(options));
         Assert.Contains("expected cluster", failure.Message, StringComparison.Ordinal);
     }
@@ -173,7 +173,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
         var alone = options with { InitialCluster = [options.InitialCluster[0]] };
         var raised = new EtcdImportOptions { RevisionIncrease = 100, IsCompacted = true };
         Assert.Equal(103, EtcdImport.Run(alone, Snapshot, raised).Revision);
-        var note = MemberNote.Load(options.DataPath);
+        var note = MemberMetadata.Load(options.DataPath);
         Assert.NotEqual(
             ServerIdentity.ClusterId(alone.InitialClusterToken, alone.InitialCluster, note?.Snapshot?.Split('+')[0]),
             note?.ClusterId);
@@ -293,7 +293,7 @@ public sealed partial class EtcdImportTests : IAsyncLifetime
     private static void AssertNames(int place, string message, int fileBytes)
     {
         var between = System.Text.RegularExpressions.Regex.Match(message, "between offset ([0-9]+) and ([0-9]+):");
-        var isInHead = place < BlockSums.HeadPages * BoltFormat.PageBytes;
+        var isInHead = place < BlockChecksums.HeadPages * BoltFormat.PageBytes;
         if (isInHead || place >= fileBytes - SHA256.HashSizeInBytes)
         {
             Assert.True(between.Success || message.Contains("before offset 12288", StringComparison.Ordinal), message);

@@ -1,0 +1,522 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Kvorum.Protocol.Grpc;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Client;
+
+/// <summary>
+/// Sends a call to one endpoint after another, until one responds or the call times out. <see cref="Failover"/>, which
+/// the simulator also runs, chooses the endpoints and the timeouts.
+/// </summary>
+internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
+{
+    /// <summary>The largest request that any node accepts, whatever its max-request-bytes.</summary>
+    private const int RequestBytesMax = 32 * 1024 * 1024;
+
+    private const string QuotaExceeded = "kvorum: quota exceeded";
+
+    private static readonly byte[] OpeningBody = MessageBody.Frame(new Protocol.Etcd.TxnRequest());
+
+    private readonly WriteSessions _sessions = new();
+
+    private readonly CancellationTokenSource _closing = new();
+    private readonly CancellationTokenSource _closed = new();
+
+    private LeaseGuard? _leases;
+    private EndpointPool? _pool;
+
+    /// <summary>The call of the last attempt, if that failed.</summary>
+    private volatile Call? _failing;
+
+    public EndpointPool Pool => _pool ?? LazyInitializer.EnsureInitialized(ref _pool, () => new(options, Closed));
+
+    public Login Login { get; } = new(options);
+
+    public LeaseGuard Leases => LazyInitializer.EnsureInitialized(ref _leases, () => new LeaseGuard(this, options));
+
+    /// <summary>Fires when the client's disposal begins.</summary>
+    public CancellationToken Closing => _closing.Token;
+
+    /// <summary>Fires when the disposal no longer waits for the cluster.</summary>
+    public CancellationToken Closed => _closed.Token;
+
+    public TimeProvider Time => options.Time;
+
+    public ILogger Logger { get; } = options.Loggers.CreateLogger("Kvorum.Client");
+
+    public ClusterHistory History { get; } = new(options.Loggers.CreateLogger("Kvorum.Client"));
+
+    /// <summary>Makes a read-only call.</summary>
+    /// <param name="onData">Is called as data arrives. If set, the timeout excludes the time of transfers.</param>
+    public Task<TResponse> ReadAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel,
+        Action? onData = null)
+        where TResponse : class, IMessage<TResponse> =>
+        RunAsync(method, request, isWrite: false, isStamped: false, ClockOf(timeout, onData), Closing, cancel);
+
+    /// <summary>Makes a write with a session stamp, so that it takes effect once despite retries.</summary>
+    public Task<TResponse> WriteAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
+        where TResponse : class, IMessage<TResponse> =>
+        RunAsync(method, request, isWrite: true, isStamped: true, ClockOf(timeout), Closing, cancel);
+
+    /// <summary>Makes an idempotent write, which needs no session stamp.</summary>
+    public Task<TResponse> RepeatableAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout, CancellationToken cancel)
+        where TResponse : class, IMessage<TResponse> =>
+        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closing, cancel);
+
+    /// <summary>Makes an idempotent write that continues while the client is being disposed.</summary>
+    public Task<TResponse> UntilClosedAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, TimeSpan? timeout)
+        where TResponse : class, IMessage<TResponse> =>
+        RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closed, CancellationToken.None);
+
+    /// <summary>Returns the first final response, which may be an error; access errors throw.</summary>
+    public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
+        try
+        {
+            return await RunAsync(request, end.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (Closing.IsCancellationRequested && !cancel.IsCancellationRequested)
+        {
+            throw Disposed();
+        }
+        catch (OperationCanceledException e) when (e.Hides(cancel))
+        {
+            throw e.With(cancel);
+        }
+    }
+
+    /// <summary>Creates the exception for a caller that stops waiting, with the latest attempts' errors.</summary>
+    public KvorumUnavailableException TimedOut(string message) => _failing?.Unavailable(message) ?? new(message);
+
+    /// <summary>Ends all calls but those of <see cref="UntilClosedAsync"/>.</summary>
+    public void BeginClosing() => _closing.Cancel();
+
+    public void Dispose()
+    {
+        _closing.Cancel(); // Not disposed: watches and leases may still look at them.
+        _closed.Cancel();
+        Pool.Dispose();
+    }
+
+    /// <summary>The exception for a refusal.</summary>
+    public static KvorumClientException Refusal(GrpcStatusCode code, string detail)
+    {
+        return code switch
+        {
+            // This case comes first, because its message quotes a prefix or name that may resemble another error.
+            _ when CausesOf(detail) is FailureCauses.QuotaExceeded and var cause => Rejected(code, detail, cause),
+            GrpcStatusCode.OutOfRange when Has("compacted") => new KvorumCompactedException(compactedRevision: null),
+            GrpcStatusCode.ResourceExhausted when detail.StartsWith(GrpcFraming.TooLarge, StringComparison.Ordinal) =>
+                Rejected(
+                    GrpcStatusCode.InvalidArgument, $"it is too large. {detail.TrimEnd('.')}", FailureCauses.TooLarge),
+            _ => AuthErrors.RefusalOf(detail) ?? Rejected(code, detail, Causes()),
+        };
+
+        FailureCauses Causes() =>
+            Has("etcdserver: request is too large") ? FailureCauses.TooLarge
+            : Has("etcdserver: lease already exists") ? FailureCauses.LeaseExists
+            : Has("etcdserver: lease is provided") || Has(KvorumMetadata.TtlUnsupported) ? FailureCauses.TtlUnsupported
+            : FailureCauses.None;
+
+        bool Has(string text) => detail.Contains(text, StringComparison.Ordinal);
+
+        static KvorumRefusedException Rejected(GrpcStatusCode code, string detail, FailureCauses causes) =>
+            new(code.ToString(), $"The cluster rejected the request: {detail}.") { Causes = causes };
+    }
+
+    /// <summary>Classifies a status message or a watch's cancel reason.</summary>
+    public static FailureCauses CausesOf(string detail) =>
+        detail.StartsWith(QuotaExceeded, StringComparison.Ordinal) ? FailureCauses.QuotaExceeded : FailureCauses.None;
+
+    public static ObjectDisposedException Disposed() =>
+        new(nameof(KvorumClient), "The client was disposed; a pending write may have been applied.");
+
+    private async Task<RestResponse> RunAsync(RestRequest request, CancellationToken cancel)
+    {
+        var name = $"{request.Method} {request.PathAndQuery}";
+        var call = new Call(name, request.IdempotencyKey is not null, ClockOf(timeout: null), cancel);
+        call.Begin(await Pool.EndpointsAsync(options.Timeout, cancel).ConfigureAwait(false), Pool.Preferred);
+        while (true)
+        {
+            var step = await NextAsync(call).ConfigureAwait(false);
+            var endpoint = call.Endpoints[step.Endpoint];
+            var attempt = await endpoint.SendAsync(request, Login.Basic, step.Limit, cancel).ConfigureAwait(false);
+            if (attempt is { Outcome: AttemptOutcome.Answered, Response: { } response })
+            {
+                endpoint.Outage.Served(Logger, endpoint.Name, call.NeedsQuorum);
+                Pool.Prefer(step.Endpoint);
+                if (response.AccessError is { } refusal)
+                {
+                    throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
+                }
+
+                // 422: the idempotency key seems reused, because authentication was switched between the attempts.
+                return response.Status == 422 && call.Failover.MayBeApplied
+                    ? throw call.Unknown()
+                    : response with { IsRepeated = call.Failover.MayBeApplied };
+            }
+
+            Failed(call, step.Endpoint, attempt);
+            if (request.IsSentOnce && call.Failover.MayBeApplied)
+            {
+                Pool.Prefer(step.Endpoint + 1);
+                throw call.Unknown();
+            }
+        }
+    }
+
+    private CallClock ClockOf(TimeSpan? timeout, Action? onData = null) =>
+        new(Time, timeout ?? options.Timeout, isDeadline: timeout is not null && onData is null, onData);
+
+    private async Task<TResponse> RunAsync<TResponse>(
+        GrpcMethod<TResponse> method, IMessage request, bool isWrite, bool isStamped, CallClock clock,
+        CancellationToken closing, CancellationToken cancel)
+        where TResponse : class, IMessage<TResponse>
+    {
+        var size = request.CalculateSize();
+        if (size > RequestBytesMax)
+        {
+            throw new KvorumRefusedException(
+                nameof(GrpcStatusCode.InvalidArgument),
+                $"The request is too large: expected at most {RequestBytesMax} bytes, found {size}.")
+            { Causes = FailureCauses.TooLarge };
+        }
+
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(clock.Limit, TimeSpan.Zero, "timeout");
+        using var span = CallSpans.Start(method.Service, method.Name);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, closing);
+        var call = new Call(method.Name, isWrite, clock, end.Token)
+        {
+            IsLocal = request is Protocol.Etcd.RangeRequest { Serializable: true },
+            IsLinearizable = isStamped || request is Protocol.Etcd.RangeRequest { Serializable: false },
+            Span = span,
+        };
+        Exception? error = null;
+        try
+        {
+            if (!isStamped)
+            {
+                return await RunAsync(call, method, MessageBody.Frame(request)).ConfigureAwait(false);
+            }
+
+            call.Stamp = _sessions.TryTake(out var free) ? free : await OpenSessionAsync(call).ConfigureAwait(false);
+            var response = await RunAsync(call, method, MessageBody.Frame(request)).ConfigureAwait(false);
+            _sessions.Return(call.Stamp.Value);
+            return response;
+        }
+        catch (OperationCanceledException) when (closing.IsCancellationRequested && !cancel.IsCancellationRequested)
+        {
+            throw error = Disposed();
+        }
+        catch (OperationCanceledException e) when (e.Hides(cancel))
+        {
+            throw error = e.With(cancel);
+        }
+        catch (Exception e)
+        {
+            error = e;
+            throw;
+        }
+        finally
+        {
+            CallMetrics.Record(method.Name, call.Server, clock.Age, error);
+            if (error is not null)
+            {
+                span?.Fail(error);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Opens a session with an empty transaction, and returns the stamp for its first write. If the cluster evicts the
+    /// session, it then refuses a retry of that write instead of applying it again.
+    /// </summary>
+    private async Task<SessionStamp> OpenSessionAsync(Call call)
+    {
+        var opening = new Call(call.Name, isWrite: false, call.Clock, call.Cancel)
+        {
+            Stamp = SessionStamp.New(),
+            Span = call.Span,
+            Parent = call,
+        };
+        await RunAsync(opening, EtcdMethods.Txn, OpeningBody).ConfigureAwait(false);
+        return opening.Stamp.Value.Next();
+    }
+
+    private async Task<TResponse> RunAsync<TResponse>(Call call, GrpcMethod<TResponse> method, byte[] body)
+        where TResponse : class, IMessage<TResponse>
+    {
+        var endpoints = await Pool.EndpointsAsync(call.Clock.Limit, call.Cancel).ConfigureAwait(false);
+        call.Begin(endpoints, Pool.Preferred);
+        var sent = History.Now; // Before the first attempt, whose recorded revision a retry returns.
+        while (true)
+        {
+            var step = await NextAsync(call).ConfigureAwait(false);
+            var endpoint = endpoints[step.Endpoint];
+            if (call is { Stamp: not null, Failover.MayBeApplied: true }
+                && !await DeduplicatesAsync(call, step).ConfigureAwait(false))
+            {
+                continue;
+            }
+
+            (call.Parent ?? call).Server = endpoint.Url;
+            call.Span?.SetServer(endpoint.Url);
+            var (responder, attempt, leader) = await AskAsync(call, step, method, body).ConfigureAwait(false);
+            if (attempt.Response is { } response)
+            {
+                OnResponse(call, sent, responder, leader, attempt);
+                return response;
+            }
+
+            if (attempt.Outcome is not AttemptOutcome.Answered)
+            {
+                Failed(call, step.Endpoint, attempt);
+                if (endpoint.IsEtcd && call is { Stamp: not null, Failover.MayBeApplied: true })
+                {
+                    Pool.Prefer(step.Endpoint + 1);
+                    throw call.Unknown();
+                }
+            }
+            else if (attempt.Problem.StartsWith(KvorumMetadata.UnknownSession, StringComparison.Ordinal))
+            {
+                // The cluster has evicted this idle session, and therefore the older ones in the pool too. An earlier
+                // attempt with an unknown outcome may have been applied before the eviction.
+                _sessions.Clear();
+                call.Stamp = !call.Failover.MayBeApplied
+                    ? await OpenSessionAsync(call).ConfigureAwait(false)
+                    : throw call.Unknown();
+            }
+            else
+            {
+                if (call is { IsWrite: true, Stamp: { } stamp, Failover.MayBeApplied: false })
+                {
+                    _sessions.Return(stamp);
+                }
+
+                // These refusals say nothing about an earlier attempt: room and permissions change, a session does
+                // not recognize a retry once authentication is switched, and changes of users and roles have none.
+                var refusal = Refusal(attempt.Code, attempt.Problem);
+                var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
+                    || refusal is KvorumRefusedException { IsAccessError: true }
+                    || attempt.Problem.StartsWith(KvorumMetadata.SequenceRefused, StringComparison.Ordinal)
+                    || method.Service == EtcdMethods.Auth
+                    || (method.Metadata is not null && refusal.Causes is FailureCauses.TtlUnsupported);
+                throw call.Failover.MayBeApplied && isInconclusive ? call.Unknown(refusal) : refusal;
+            }
+        }
+    }
+
+    /// <returns>The result of one attempt, the endpoint that it came from, and any leader that was named.</returns>
+    private async Task<(int Endpoint, Attempt<TResponse> Attempt, string? Leader)> AskAsync<TResponse>(
+        Call call, FailoverStep step, GrpcMethod<TResponse> method, byte[] body)
+        where TResponse : class, IMessage<TResponse>
+    {
+        string? leader = null;
+        var (responder, attempt) = method.IsHedged
+            ? await HedgedAttempt.RunAsync(step.Endpoint, call.Endpoints.Length, AskOneAsync, Time, call.Cancel)
+                .ConfigureAwait(false)
+            : (step.Endpoint, await AskOneAsync(step.Endpoint, call.Cancel).ConfigureAwait(false));
+        if (responder != step.Endpoint)
+        {
+            Pool.Failed(call.Endpoints[step.Endpoint]);
+            Pool.Prefer(responder);
+            call.Server = call.Endpoints[responder].Url;
+            call.Span?.SetServer(call.Server);
+        }
+
+        return (responder, attempt, leader);
+
+        Task<Attempt<TResponse>> AskOneAsync(int index, CancellationToken cancel)
+        {
+            var endpoint = call.Endpoints[index];
+            return Login.AttemptAsync(endpoint, LimitOf(call, step), call.IsLocal, (token, left) =>
+                endpoint.CallUnaryAsync(method, body, call.Stamp, token, left, url => leader = url, cancel, call.Clock),
+                cancel);
+        }
+    }
+
+    /// <summary>
+    /// Checks that an endpoint reads session stamps before a write that may have been applied is sent again: a Kvorum
+    /// node rejects sequence number 0, whereas etcd ignores it and would apply the write twice.
+    /// </summary>
+    /// <returns>False if the endpoint failed.</returns>
+    /// <exception cref="KvorumOutcomeUnknownException">It ignores stamps, or refuses the caller.</exception>
+    private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
+    {
+        var endpoint = call.Endpoints[step.Endpoint];
+        var invalid = new SessionStamp("0", 0);
+        var probe = await Login.AttemptAsync(endpoint, step.Limit, isLocal: false, (token, left) =>
+            endpoint.CallUnaryAsync(EtcdMethods.Txn, OpeningBody, invalid, token, left, _ => { }, call.Cancel),
+            call.Cancel)
+            .ConfigureAwait(false);
+        if (probe.Outcome is not AttemptOutcome.Answered)
+        {
+            Failed(call, step.Endpoint, probe with { Outcome = AttemptOutcome.NoEffect });
+            return false;
+        }
+
+        Pool.Prefer(step.Endpoint);
+        return probe.Problem.StartsWith(KvorumMetadata.Session, StringComparison.Ordinal)
+            ? true
+            : throw call.Unknown(probe.Response is null ? Refusal(probe.Code, probe.Problem) : null);
+    }
+
+    /// <summary>A write to etcd cannot be retried after a timeout, so it gets all the remaining time.</summary>
+    private static TimeSpan LimitOf(Call call, FailoverStep step)
+    {
+        var left = TimeSpan.FromTicks(Math.Max(Failover.AttemptMin.Ticks, call.Clock.Left.Ticks));
+        var isLastAttempt = call is { IsWrite: true, Stamp: not null } && call.Endpoints[step.Endpoint].IsEtcd;
+        return isLastAttempt || left < step.Limit ? left : step.Limit;
+    }
+
+    /// <summary>The next attempt, after any pause; throws once the call has timed out.</summary>
+    private async ValueTask<FailoverStep> NextAsync(Call call)
+    {
+        if (call.IsOver)
+        {
+            throw call.GaveUp();
+        }
+
+        var step = call.Failover.Next(call.Clock.Used);
+        while (step.Action is FailoverAction.Pause)
+        {
+            if (Array.TrueForAll(call.Endpoints, endpoint => endpoint.IsDiagnosed)
+                && options.GivesUpAfter?.Invoke(call.Clock.Age) is true)
+            {
+                throw call.GaveUp();
+            }
+
+            await Task.Delay(step.Limit, Time, call.Cancel).ConfigureAwait(false);
+            step = call.Failover.Next(call.Clock.Used);
+        }
+
+        return step.Action is FailoverAction.Ask ? step : throw call.GaveUp();
+    }
+
+    private void OnResponse<TResponse>(
+        Call call, ObservedRevision sent, int endpoint, string? leader, Attempt<TResponse> attempt)
+    {
+        if (ClusterHistory.HeaderOf(attempt.Response) is { } header)
+        {
+            History.Observe(sent, header.ClusterId, header.Revision, attempt.Hints, call.IsLinearizable);
+        }
+
+        _failing = null;
+        call.Endpoints[endpoint].Outage.Served(Logger, call.Endpoints[endpoint].Name, call.NeedsQuorum);
+        if (leader is null || !Pool.PreferLeader(leader))
+        {
+            Pool.Prefer(endpoint);
+        }
+    }
+
+    private void Failed<TResponse>(Call call, int endpoint, Attempt<TResponse> attempt)
+    {
+        var (outcome, _, _, problem, causes) = attempt;
+        var level = call.Endpoints[endpoint].Outage.Failed(call.NeedsQuorum);
+        var reason = problem.TrimEnd('.');
+        Logger.AttemptFailed(level, call.Endpoints[endpoint].Name, call.Name, reason);
+        Pool.Failed(call.Endpoints[endpoint]);
+        var note = options.Endpoints.Where(url => EndpointUrl.Plain(url) == call.Endpoints[endpoint].Url)
+            .Select(EndpointUrl.GuessedPortNote).FirstOrDefault();
+        call.Failed(endpoint, outcome, note is null ? problem : $"{reason}. {note}", causes, attempt.IsTimedOut);
+        _failing = call;
+        call.Span?.CountFailedAttempt();
+        call.Clock.OnAttemptFailed();
+        if (attempt.IsTimedOut && call.Clock.Used >= call.Clock.Limit)
+        {
+            call.IsOver = true;
+            Pool.Prefer(endpoint + 1); // Or calls with a short timeout would never reach the others.
+        }
+    }
+
+    /// <summary>The state of one call across its attempts.</summary>
+    private sealed class Call(string name, bool isWrite, CallClock clock, CancellationToken cancel)
+    {
+        private (string? Text, FailureCauses Causes)[] _problems = [];
+
+        public Endpoint[] Endpoints { get; private set; } = [];
+
+        public string Name => name;
+
+        public bool IsWrite => isWrite;
+
+        /// <summary>One node can serve it without a quorum.</summary>
+        public bool IsLocal { get; init; }
+
+        /// <summary>Its response has a revision at least as high as any that was seen before it began.</summary>
+        public bool IsLinearizable { get; init; }
+
+        public bool NeedsQuorum => isWrite || IsLinearizable || Stamp is not null;
+
+        public Activity? Span { get; init; }
+
+        /// <summary>The write for which this call opens a session.</summary>
+        public Call? Parent { get; init; }
+
+        /// <summary>The endpoint of the last attempt.</summary>
+        public Uri? Server { get; set; }
+
+        public CallClock Clock => clock;
+
+        /// <summary>A silent endpoint has used up the time, so the rest of the round is not asked.</summary>
+        public bool IsOver { get; set; }
+
+        public CancellationToken Cancel => cancel;
+
+        /// <summary>The stamp that deduplicates retries; null for an idempotent call.</summary>
+        public SessionStamp? Stamp { get; set; }
+
+        public Failover Failover { get; private set; } = new(1, clock.Limit);
+
+        public void Begin(Endpoint[] endpoints, int preferred)
+        {
+            Endpoints = endpoints;
+            _problems = new (string?, FailureCauses)[endpoints.Length];
+            Failover = new Failover(endpoints.Length, clock.Limit, preferred % endpoints.Length);
+        }
+
+        public void Failed(int endpoint, AttemptOutcome outcome, string problem, FailureCauses causes, bool isTimedOut)
+        {
+            // A server that is not a node may also just drop the connection, so keep the earlier diagnosis.
+            var known = _problems[endpoint].Causes;
+            var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
+
+            // The last attempt may end before the same answer arrives again. A node even delays repeated refusals.
+            var isLasting = known is FailureCauses.QuotaExceeded or FailureCauses.NotANode
+                or FailureCauses.UntrustedIssuer or FailureCauses.NodeDidNotStart;
+            if (!(isTimedOut && isLasting))
+            {
+                _problems[endpoint] = (problem, isKnown ? FailureCauses.NotANode : causes);
+            }
+
+            Failover.Ended(outcome, isWrite);
+        }
+
+        public KvorumClientException GaveUp() => Failover.MayBeApplied
+            ? Unknown()
+            : Unavailable("No endpoint could serve the request in time; nothing was changed.");
+
+        public KvorumUnavailableException Unavailable(string message) =>
+            new($"{message}{Problems()}") { Causes = Causes() };
+
+        public KvorumOutcomeUnknownException Unknown(Exception? refusal = null) => new(
+            "The outcome is unknown: the write may have been applied, or may still be. Retry only if repeating it is "
+                + $"harmless.{Problems()}"
+                + (refusal is KvorumRefusedException retry ? $" A retry was refused: {retry.Reason}." : ""),
+            refusal)
+        { Causes = Causes() };
+
+        private FailureCauses Causes() => _problems.Aggregate(FailureCauses.None, (all, one) => all | one.Causes);
+
+        private string Problems() => string.Concat(
+            Endpoints.Zip(_problems, (endpoint, problem) => problem.Text is null
+                ? ""
+                : $" {endpoint.Name}: {problem.Text.TrimEnd('.')}."));
+    }
+}

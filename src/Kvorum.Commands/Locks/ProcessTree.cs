@@ -1,0 +1,76 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace Kvorum.Commands.Locks;
+
+/// <summary>Finds a process and its descendants. Signalling only a shell would leave its children running.</summary>
+internal static class ProcessTree
+{
+    /// <summary>A field index in /proc/PID/stat, counted after the parenthesized command name.</summary>
+    private const int ParentField = 1;
+    private const int StartTimeField = 19;
+
+    /// <summary>Lists a process followed by its running descendants; empty if it has exited.</summary>
+    public static IReadOnlyList<ProcessId> Of(int pid)
+    {
+        var all = All().ToList();
+        var family = all.Where(one => one.Process.Id == pid).Select(one => one.Process).ToList();
+        for (var i = 0; i < family.Count; i++)
+        {
+            family.AddRange(all.Where(one => one.Parent == family[i].Id).Select(one => one.Process));
+        }
+
+        return family;
+    }
+
+    /// <summary>Whether the process is still running. A new process that reuses its id does not count.</summary>
+    public static bool IsRunning(ProcessId process) => OperatingSystem.IsLinux()
+        ? Read(process.Id) is { } found && found.Process == process
+        : All().Any(one => one.Process == process);
+
+    private static IEnumerable<(ProcessId Process, int Parent)> All() => OperatingSystem.IsLinux()
+        ? Directory.EnumerateDirectories("/proc")
+            .Select(folder =>
+                int.TryParse(Path.GetFileName(folder), CultureInfo.InvariantCulture, out var id) ? Read(id) : null)
+            .OfType<(ProcessId, int)>()
+        : AskPs();
+
+    /// <summary>Lists the processes with ps, because macOS has no /proc.</summary>
+    private static IEnumerable<(ProcessId Process, int Parent)> AskPs()
+    {
+        var start = new ProcessStartInfo("/bin/ps", "-A -o pid= -o ppid= -o state= -o lstart=")
+        {
+            RedirectStandardOutput = true,
+        };
+        using var ps = Process.Start(start) ?? throw new InvalidOperationException("/bin/ps did not start.");
+        while (ps.StandardOutput.ReadLine()?.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries)
+            is [var id, var parent, var state, var startedAt])
+        {
+            if (state[0] != 'Z')
+            {
+                yield return (new(int.Parse(id, CultureInfo.InvariantCulture), startedAt),
+                    int.Parse(parent, CultureInfo.InvariantCulture));
+            }
+        }
+    }
+
+    private static (ProcessId Process, int Parent)? Read(int id)
+    {
+        try
+        {
+            var stat = File.ReadAllText($"/proc/{id}/stat");
+            var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
+            var parent = int.Parse(fields[ParentField], CultureInfo.InvariantCulture);
+            return fields[0] is "Z" or "X"
+                ? null // The process has exited, but has not been reaped yet.
+                : (new ProcessId(id, fields[StartTimeField]), parent);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null; // The process has just exited.
+        }
+    }
+}
+
+/// <param name="StartedAt">The start time from the kernel, which distinguishes processes that reuse an id.</param>
+internal readonly record struct ProcessId(int Id, string StartedAt);

@@ -1,0 +1,28 @@
+using Kvorum.Client;
+
+namespace Kvorum.Commands.Transactions;
+
+/// <summary>Syntax errors and comparison operators, shared by the text and JSON transaction parsers.</summary>
+internal static class TxnSyntax
+{
+    /// <param name="before">The input up to the error.</param>
+    /// <param name="hint">Added to the message for stdin, but not to the one that the shell shows.</param>
+    public static UsageException SyntaxError(ReadOnlySpan<char> before, string expected, string found, string hint = "")
+    {
+        var line = before.Count('\n') + 1;
+        var column = before.Length - (before.LastIndexOf('\n') + 1) + 1;
+        return new UsageException($"stdin, line {line}, column {column}: expected {expected}{hint}, found {found}.")
+        {
+            Problem = $"expected {expected}, found {found}.",
+        };
+    }
+
+    public static Comparison? ComparisonOf(string text) => text switch
+    {
+        "=" or "==" => Comparison.Equal,
+        "!=" => Comparison.NotEqual,
+        ">" => Comparison.Greater,
+        "<" => Comparison.Less,
+        _ => null,
+    };
+}

@@ -1,0 +1,251 @@
+using Kvorum.Raft;
+using Kvorum.Storage;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Opens the log and handles corruption. A log that is corrupt only in the middle is repaired from peers, and loses
+/// nothing. Any other corrupt log is salvaged: the node first gives up its vote durably, then keeps the provably intact
+/// entries and receives the rest from the leader.
+/// </summary>
+/// <remarks>
+/// A node that lost log entries or its vote must never act as if it had them (protocol-aware recovery, Alagappan et
+/// al., FAST 2018). Peers treat it like a replaced directory: it has a new incarnation and receives the log, but counts
+/// in no quorum.
+/// </remarks>
+internal sealed class LogRecovery(
+    NodeOptions options, IDisk disk, DataDirectory directory, SnapshotStore snapshots, ulong newIncarnation,
+    ILogger logger)
+{
+    /// <summary>The memory of a salvaged entry besides its payload: record headers and list slots.</summary>
+    private const int KeptOverheadBytes = 256;
+
+    private SalvagedLog _kept = SalvagedLog.Nothing;
+    private string _problem = "";
+    private string _lost = "";
+
+    /// <summary>
+    /// Why the node gave up its vote during this startup; null if the log was intact or was repaired.
+    /// </summary>
+    public string? Reason { get; private set; }
+
+    /// <summary>The intact parts of a log that needs repair from peers.</summary>
+    public BrokenLog? Broken { get; private set; }
+
+    /// <summary>The data directory's current identity.</summary>
+    public NodeIdentity Identity => directory.Identity;
+
+    private WalOptions WalOptions => new()
+    {
+        ClusterId = options.ClusterId,
+        Node = new NodeId(options.Node),
+        SegmentBytes = options.WalSegmentBytes,
+        RefusesTornTail = directory.IsLogDamaged,
+    };
+
+    private LogIndex Covered => snapshots.Newest?.LastIncluded.Index ?? LogIndex.Zero;
+
+    /// <returns>Null if the log must first be repaired from peers (see <see cref="Broken"/>).</returns>
+    /// <exception cref="DataDirectoryException">
+    /// The log is damaged and this node is the only voter; nothing was changed.
+    /// </exception>
+    public Wal? Open(out RecoveredLog log)
+    {
+        var wal = TryOpen(out log, out _problem, out var salvaged);
+        if (wal is not null)
+        {
+            directory.RememberLog();
+            directory.ForgetDamage(); // Any earlier read error was transient or has been repaired.
+            return wal;
+        }
+
+        var (start, intact) = Intact(salvaged);
+        _kept = salvaged with
+        {
+            IsStartKnown = true,
+            LogStart = start,
+            Entries = [.. WithinMemoryLimit(intact)],
+        };
+        _lost = RangeOf(start.Index.Plus((ulong)intact.Count()).Next, salvaged.LastSeen);
+        if (FindBroken() is { } broken)
+        {
+            if (Mender(broken).Mended is { } mended)
+            {
+                WriteMended(mended);
+                return Adopt(out log); // The corrupt range held nothing that is still needed.
+            }
+
+            RefuseWhenAlone(intact.Concat(broken.Runs[^1].Entries));
+            Log.LogIsMended(logger, _problem);
+            Broken = broken;
+            return null;
+        }
+
+        RefuseWhenAlone(intact);
+        return GiveUp(reason =>
+        {
+            directory.Explain(reason);
+            directory.BeginRepair(newIncarnation);
+        }, out log);
+    }
+
+    /// <summary>Creates the state machine that repairs the log from peers.</summary>
+    public LogMender Mender(BrokenLog broken) => new(
+        new MendingOptions
+        {
+            Node = new NodeId(options.Node),
+            Group = NodeRecovery.Group,
+            GiveUpTicks = 3 * options.ElectionTicks,
+            LeaderSilenceTicksMax = options.ElectionTicks,
+            EntriesMax = options.AppendEntriesMax,
+            FetchedBytesMax = options.Memory.RepairBytes,
+        },
+        broken, Covered);
+
+    /// <summary>Writes the repaired log next to the corrupt one.</summary>
+    public void WriteMended(MendedLog mended) =>
+        Wal.WriteMended(disk, directory.MendedWalPath, WalOptions, NodeRecovery.Group, mended);
+
+    /// <summary>Replaces the corrupt log with the repaired one. The node keeps its vote.</summary>
+    public Wal Adopt(out RecoveredLog log)
+    {
+        directory.AdoptMendedLog();
+        var wal = Wal.Open(disk, directory.WalPath, WalOptions);
+        _kept = SalvagedLog.Nothing;
+        Broken = null;
+        log = wal.TakeRecovered(NodeRecovery.Group);
+        var last = log.LogStart.Index.Plus((ulong)log.Entries.Count);
+        Log.LogMended(logger, last.Value, log.HardState.Term.Value, directory.DamagedWalPath);
+        return wal;
+    }
+
+    /// <summary>Salvages the log: gives up the vote and keeps only provably intact entries.</summary>
+    /// <param name="giveUpVote">
+    /// Must mark the log as damaged and then durably give up the vote. It receives a human-readable reason.
+    /// </param>
+    public Wal GiveUp(Action<string> giveUpVote, out RecoveredLog log)
+    {
+        Reason = $"{_problem} Lost: {_lost}.";
+        giveUpVote(Reason);
+
+        Log.LogDamaged(
+            logger, _problem, _lost, directory.DamagedWalPath, directory.Identity.Incarnation.ToString("x", null));
+        var wal = Wal.Rebuild(
+            disk, directory.WalPath, directory.DamagedWalPath, WalOptions, NodeRecovery.Group, _kept);
+        directory.RememberLog();
+        directory.ForgetDamage();
+        log = new RecoveredLog(_kept.HardState, _kept.LogStart, _kept.Entries);
+        return wal;
+    }
+
+    /// <returns>Null if the log has lost data, which <paramref name="problem"/> describes.</returns>
+    private Wal? TryOpen(out RecoveredLog log, out string problem, out SalvagedLog salvaged)
+    {
+        log = new RecoveredLog(default, EntryId.Start, []);
+        if (directory.HasLostLog)
+        {
+            problem = $"{directory.WalPath}: expected the log that was here, found no segment.";
+            salvaged = SalvagedLog.Nothing;
+            return null;
+        }
+
+        try
+        {
+            var wal = Wal.Open(disk, directory.WalPath, WalOptions);
+            log = wal.TakeRecovered(NodeRecovery.Group);
+            problem = Gap(log) ?? "";
+            salvaged = SalvagedLog.Nothing;
+            if (problem.Length == 0)
+            {
+                return wal;
+            }
+
+            salvaged = new SalvagedLog(
+                log.HardState, true, log.LogStart, log.Entries, log.LogStart.Index.Plus((ulong)log.Entries.Count));
+            wal.Dispose();
+        }
+        catch (WalCorruptException e)
+        {
+            problem = e.Message;
+            salvaged = Wal.Salvage(disk, directory.WalPath, WalOptions, NodeRecovery.Group);
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Returns the log's intact ranges if its end is verified, so that peers can supply the rest; otherwise null.
+    /// </summary>
+    private BrokenLog? FindBroken()
+    {
+        var broken = directory.HasLostLog
+            ? null
+            : Wal.ReadBroken(disk, directory.WalPath, WalOptions, NodeRecovery.Group);
+        return broken is { Runs: [.., { Entries.Count: > 0 }] } || broken?.LastIndex <= Covered ? broken : null;
+    }
+
+    /// <summary>
+    /// Describes the gap between the newest intact snapshot and the log's start, which makes the log unusable; null if
+    /// there is none.
+    /// </summary>
+    private string? Gap(RecoveredLog log)
+    {
+        var covered = snapshots.Newest?.LastIncluded ?? EntryId.Start;
+        return log.LogStart.Index <= covered.Index
+            ? null
+            : $"{directory.WalPath}: the log begins after entry {log.LogStart}, and no whole snapshot reaches further "
+                + $"than {covered}{string.Concat(snapshots.Damaged.Select(damaged => $" ({damaged})"))}.";
+    }
+
+    /// <summary>
+    /// Returns the salvaged entries that continue an intact snapshot, or the empty state, without a gap.
+    /// </summary>
+    private (EntryId Start, IEnumerable<LogEntry> Entries) Intact(SalvagedLog salvaged)
+    {
+        var covered = snapshots.Newest?.LastIncluded ?? EntryId.Start;
+        return salvaged.IsStartKnown && salvaged.LogStart.Index <= covered.Index
+            ? (salvaged.LogStart, salvaged.Entries)
+            : (covered, salvaged.Entries.SkipWhile(entry => entry.Id != covered).Skip(1));
+    }
+
+    /// <summary>Limits the salvaged entries, which are held in memory. The leader resends the rest.</summary>
+    private IEnumerable<LogEntry> WithinMemoryLimit(IEnumerable<LogEntry> entries)
+    {
+        var bytesLeft = options.Memory.RepairBytes;
+        return entries.TakeWhile(entry =>
+        {
+            bytesLeft -= KeptOverheadBytes + entry.Payload.Length;
+            return bytesLeft >= 0;
+        });
+    }
+
+    private static string RangeOf(LogIndex from, LogIndex lastSeen)
+    {
+        return lastSeen >= from
+            ? $"entries {from} to {lastSeen}, perhaps more, and what was voted for"
+            : $"perhaps entries after {from.Previous}, and what was voted for";
+    }
+
+    private void RefuseWhenAlone(IEnumerable<LogEntry> entries)
+    {
+        var membership = snapshots.Newest?.Membership
+            ?? new Membership(options.Initial.Select(member => new NodeId(member.Node)), []);
+        foreach (var entry in entries)
+        {
+            if (entry.Kind is EntryKind.Membership && MembershipCodec.TryDecode(entry.Payload, out var newer, out _))
+            {
+                membership = newer;
+            }
+        }
+
+        if (membership.Voters.Length == 1 && membership.IsVoter(new NodeId(options.Node)))
+        {
+            throw new DataDirectoryException(
+                $"{_problem} Lost: {_lost}. This node is the only voter it knows of, so no peer has a copy. It cannot "
+                + "start; the log was not changed. Restore the data directory from a backup or, if the cluster has "
+                + "gained other voters, remove the directory and add the node to the cluster again. Without either, "
+                + "'kvorum snapshot salvage' writes what is intact to a backup file.");
+        }
+    }
+}

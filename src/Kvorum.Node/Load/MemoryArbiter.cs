@@ -1,0 +1,79 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Divides <see cref="MemoryShares.SharedBytes"/> by priority: stored data first, then clients, then history that no
+/// retention setting protects. Used on the replica's thread, unless stated otherwise.
+/// </summary>
+internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
+{
+    /// <summary>
+    /// The amount of history that is not worth dropping, since it would save too little disk or memory.
+    /// </summary>
+    public const long HistoryBytesMin = 4 << 20;
+
+    /// <summary>The allowance for an engine's partly filled and spare chunks, regardless of its size.</summary>
+    private const int WasteBytesMin = 4 << 20;
+
+    /// <summary>The bytes that deleting a key of typical length adds to the state.</summary>
+    private const int TombstoneBytes = 128;
+
+    private readonly MemoryShares _shares = options.Memory;
+
+    /// <summary>
+    /// The bytes that clients use or are about to use; 0 if they use none of the shared memory. Thread-safe.
+    /// </summary>
+    public long ClaimedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>The data size below which history is not trimmed.</summary>
+    public long KeptBytes => machine.BytesUsed - machine.Engine.HistoryBytes
+        + Math.Min(HistoryBytesMin, _shares.BytesMax / 16);
+
+    /// <summary>Returns the most memory that a defragmented engine needs for this much data.</summary>
+    public static long WithWaste(long dataBytes) => (dataBytes / 8 * 9) + WasteBytesMin;
+
+    public static long WithoutWaste(long engineBytes) => (engineBytes - WasteBytesMin) / 9 * 8;
+
+    /// <summary>Returns the memory available to clients now, and after history is trimmed.</summary>
+    public (long Free, long Spare) ForClients(RaftNode raft)
+    {
+        var engine = machine.Engine;
+        var bytes = BytesOf(raft);
+        if (engine.KeepsRecords || raft.IsReceivingSnapshot)
+        {
+            var left = bytes - (engine.KeepsRecords ? 0 : Math.Max(engine.BytesUsed, _shares.DefaultStateBytes));
+            return (left, left);
+        }
+
+        // Add an eighth, which covers the margin that the trimmer leaves above the kept bytes.
+        var dataBytes = raft.Leader is not null && options.TrimsHistory(machine) && !machine.IsCorrupt
+            ? (KeptBytes / 8 * 9) - machine.LeaseBytes
+            : engine.DataBytes;
+        var packedBytes = Math.Min(engine.BytesUsed, WithWaste(dataBytes));
+        return (bytes - WithTombstones(engine.BytesUsed), bytes - WithTombstones(packedBytes));
+    }
+
+    /// <summary>Returns the memory available to an in-memory engine after the clients' share.</summary>
+    public long ForEngine(RaftNode raft)
+    {
+        if (ClaimedBytes is not (> 0 and var claimed) || machine.Engine.KeepsRecords)
+        {
+            return long.MaxValue;
+        }
+
+        var bytes = BytesOf(raft) - claimed;
+        return bytes >= _shares.DefaultStateBytes ? bytes : bytes - (machine.Engine.KeyCount * TombstoneBytes);
+    }
+
+    private long BytesOf(RaftNode raft) =>
+        _shares.SharedBytes(peers: raft.Membership.Members.Count - 1) - machine.LeaseBytes - machine.SessionBytes;
+
+    /// <summary>
+    /// Adds headroom for tombstones. One delete can add one for every key, and a replica cannot refuse a committed
+    /// entry.
+    /// </summary>
+    private long WithTombstones(long engineBytes) => Math.Max(
+        engineBytes, Math.Min(engineBytes + (machine.Engine.KeyCount * TombstoneBytes), _shares.DefaultStateBytes));
+}

@@ -1,0 +1,198 @@
+using Kvorum.Raft;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Node;
+
+/// <summary>The measurements that <see cref="ImpairmentDetector"/> evaluates in each tick.</summary>
+/// <param name="SyncAge">How long the sync in progress has taken; zero for none.</param>
+/// <param name="IsAlone">There is no other member that clients could use.</param>
+internal readonly record struct Vitals(
+    LogIndex Last, LogIndex Durable, LogIndex Commit, LogIndex Applied, TimeSpan SyncAge, bool IsDiskFull,
+    bool HasLeader, bool IsLeader, bool IsAlone);
+
+/// <summary>
+/// Decides whether this node is impaired, and whether it refuses requests so that clients fail over. Ages are counted
+/// in ticks, which skip process pauses, so a pause alone causes no impairment. The replica's thread updates it, and any
+/// thread may read the result.
+/// </summary>
+internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
+{
+    /// <summary>Warnings are at least this many times <see cref="LimitTicks"/> apart.</summary>
+    private const int WarningPauseLimits = 2;
+
+    private readonly Backlog _unapplied = new();
+    private readonly Backlog _unreached = new();
+    private volatile Impairment _impairment;
+    private volatile bool _isRefusing;
+    private volatile bool _isRefusingWrites;
+    private volatile bool _isLagging;
+    private long _patienceTicks;
+    private Impairment _logged;
+    private LogIndex _leaderCommit;
+    private long _now;
+    private long _since;
+    private long _largeEntryAt = long.MinValue / 2;
+    private long _warnedAt = long.MinValue / 2;
+
+    /// <summary>
+    /// The number of ticks during which a leader was known. Only these count as lag, since catching up needs a leader.
+    /// </summary>
+    private long _ledTicks;
+    private long _syncTicks;
+    private long _lastSyncTicks;
+    private long _applyTicks;
+    private long _behindTicks;
+
+    /// <summary>The age of pending work at which a node is impaired. It grows with the election timeout.</summary>
+    public long LimitTicks { get; } = options.ImpairedAfter is { } after
+        ? after.Ticks / options.TickInterval.Ticks
+        : Math.Max(TimeSpan.FromSeconds(5).Ticks / options.TickInterval.Ticks, 5L * options.ElectionTicks);
+
+    public Impairment Impairment => _impairment;
+
+    /// <inheritdoc cref="NodeStatus.IsRefusing"/>
+    public bool IsRefusing => _isRefusing;
+
+    /// <summary>
+    /// Whether this follower would respond late to a lease renewal. This becomes true long before the node counts as
+    /// impaired.
+    /// </summary>
+    public bool IsLagging => _isLagging;
+
+    /// <summary>
+    /// The timeout above which a request waits instead of being refused, since the node may catch up in time. It is
+    /// effectively infinite if the disk is full or hung.
+    /// </summary>
+    public long PatienceTicks => Volatile.Read(ref _patienceTicks);
+
+    /// <param name="isWrite">
+    /// Whether the request is a write. An up-to-date follower with a full disk can serve reads, but could not apply a
+    /// new write.
+    /// </param>
+    /// <returns>The exception to fail the request with, or null if it may proceed.</returns>
+    public NodeImpairedException? Refusal(bool isWrite, long timeoutTicks) =>
+        (isWrite ? _isRefusingWrites : _isRefusing) && timeoutTicks <= PatienceTicks
+        && _impairment is not Impairment.None and var impairment
+            ? new NodeImpairedException(impairment)
+            : null;
+
+    /// <summary>
+    /// Tracks the leader's commit index and the arrival of large entries. Heartbeats are ignored, because their commit
+    /// index is capped at this node's log.
+    /// </summary>
+    public void OnReceived(Message message)
+    {
+        _leaderCommit = LogIndex.Max(_leaderCommit, message switch
+        {
+            AppendEntries append => append.Commit,
+            ReadIndexReply { Accepted: true } reply => reply.Index,
+            InstallSnapshot install => install.Snapshot.LastIncluded.Index,
+            _ => LogIndex.Zero,
+        });
+        foreach (ref readonly var entry in message is AppendEntries sent ? sent.Entries.Span : default)
+        {
+            _largeEntryAt = entry.Payload.Length >= LinkWindow.BytesMin ? _now : _largeEntryAt;
+        }
+    }
+
+    /// <returns>Whether the impairment or the decision to refuse requests changed.</returns>
+    public bool Tick(long now, in Vitals vitals)
+    {
+        var before = (_impairment, _isRefusing, _isRefusingWrites);
+        Measure(now, vitals);
+        _since = _impairment is Impairment.None ? now : _since;
+        _impairment = Diagnose(vitals);
+
+        // Refuse only if another member can do better. That is not the case if the leader's disk is at fault. With a
+        // follower's disk, it is the case only once the others have committed entries that this node lacks.
+        _isRefusing = !vitals.IsAlone && _impairment switch
+        {
+            Impairment.None => false,
+            Impairment.ApplyStalled => true,
+            _ when vitals.IsLeader => false,
+            Impairment.DiskFull => _isRefusing || _leaderCommit > vitals.Last,
+            Impairment.DiskHung => _isRefusing || _leaderCommit > vitals.Durable,
+            _ => true,
+        };
+        _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
+        var lagTicks = Math.Max(_applyTicks, _behindTicks);
+
+        // Large entries count as lag in advance: a renewal would wait behind all those that this node has yet to
+        // receive.
+        _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2
+            || now - _largeEntryAt < options.ElectionTicks);
+        var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;
+        Volatile.Write(ref _patienceTicks, isDisk ? long.MaxValue / 4 : 2 * Math.Max(LimitTicks, lagTicks));
+        Report();
+        return before != (_impairment, _isRefusing, _isRefusingWrites);
+    }
+
+    public NodeStatus Describe(NodeStatus status) => status with
+    {
+        Impairment = _impairment,
+        ImpairmentAge = _impairment is Impairment.None ? TimeSpan.Zero : TimeOf(_now - _since),
+        IsRefusing = _isRefusing,
+        SyncAge = TimeOf(_syncTicks),
+        ApplyAge = TimeOf(_applyTicks),
+        BehindAge = TimeOf(_behindTicks),
+    };
+
+    private TimeSpan TimeOf(long ticks) => TimeSpan.FromTicks(ticks * options.TickInterval.Ticks);
+
+    private void Measure(long now, in Vitals vitals)
+    {
+        _now = now;
+        _ledTicks += vitals.HasLeader ? 1 : 0;
+        var syncTicks = Math.Min(_syncTicks + 1, vitals.SyncAge.Ticks / options.TickInterval.Ticks);
+        _lastSyncTicks = vitals.SyncAge == TimeSpan.Zero ? 0 : syncTicks < _syncTicks ? _syncTicks : _lastSyncTicks;
+        _syncTicks = syncTicks;
+        _applyTicks = _unapplied.Age(now, vitals.Commit, vitals.Applied);
+        _behindTicks = _unreached.Age(_ledTicks, _leaderCommit, vitals.Applied);
+    }
+
+    /// <summary>
+    /// Determines the current impairment. It clears at a lower threshold than it starts at (hysteresis), so that it
+    /// does not flap.
+    /// </summary>
+    private Impairment Diagnose(in Vitals vitals)
+    {
+        var isHung = _impairment is Impairment.DiskHung
+            ? Math.Max(_syncTicks, _lastSyncTicks) >= LimitTicks / 2
+            : _syncTicks >= LimitTicks;
+        var lagTicksMax = _impairment is Impairment.None ? LimitTicks : LimitTicks / 4;
+        var applyTicksMax = _impairment is Impairment.ApplyStalled ? lagTicksMax : LimitTicks;
+        return vitals.IsDiskFull ? Impairment.DiskFull
+            : isHung ? Impairment.DiskHung
+            : _applyTicks >= applyTicksMax ? Impairment.ApplyStalled
+            : _behindTicks >= lagTicksMax ? Impairment.FarBehind
+            : Impairment.None;
+    }
+
+    private void Report()
+    {
+        if (_impairment == _logged)
+        {
+            return;
+        }
+
+        if (_impairment is Impairment.None)
+        {
+            Log.ImpairmentEnded(logger, (long)TimeOf(_now - _since).TotalSeconds);
+            _logged = Impairment.None;
+        }
+        else if (_now - _warnedAt >= WarningPauseLimits * LimitTicks)
+        {
+            Log.Impaired(logger, NodeImpairedException.CauseOf(_impairment), AdviceFor(_impairment));
+            _logged = _impairment;
+            _warnedAt = _now;
+        }
+    }
+
+    private static string AdviceFor(Impairment impairment) => impairment switch
+    {
+        Impairment.DiskFull => "Free space on the data directory's volume; no restart is needed.",
+        Impairment.DiskHung => "Check the device and the kernel log, or replace the member.",
+        Impairment.FarBehind => "If it does not catch up, check its link to the leader and its disk.",
+        _ => "If it does not catch up, check its CPU, memory and disk.",
+    };
+}

@@ -1,0 +1,196 @@
+using Kvorum.Kv;
+
+namespace Kvorum.Node;
+
+/// <summary>
+/// Completes callers' tasks on the executor, in batches of up to <see cref="BatchMax"/>. One work item thus serves many
+/// callers, and no continuation runs in a worker's turn. Not thread-safe: each component has its own instance.
+/// </summary>
+internal sealed class CompletionBatcher(
+    IExecutor executor, ReadableEngine engine, TimeProvider time, NodeMetrics metrics)
+{
+    /// <summary>Waiters per work item.</summary>
+    public const int BatchMax = 256;
+
+    private ProposalWork? _proposals;
+    private ReadWork? _reads;
+    private long _now;
+
+    public void Complete(PendingProposal waiter, in CommandResult result)
+    {
+        Record(metrics.Writes, waiter.AskedAt);
+        waiter.Timeline?.AppliedAt = waiter.Timeline.Now;
+        Next().Add(waiter, result, null);
+    }
+
+    public void Fail(PendingProposal waiter, Exception error)
+    {
+        Interlocked.Increment(ref metrics.ProposalsFailed);
+        Next().Add(waiter, default, error);
+    }
+
+    public void Run(PendingRead read)
+    {
+        Record(metrics.Reads, read.AskedAt);
+        NextRead().Add(read, null);
+    }
+
+    public void Fail(PendingRead read, Exception error)
+    {
+        Interlocked.Increment(ref metrics.ReadsFailed);
+        NextRead().Add(read, error);
+    }
+
+    /// <summary>Queues the collected completions on the executor.</summary>
+    public void Flush()
+    {
+        _now = 0;
+        if (_proposals is not null)
+        {
+            executor.Queue(_proposals);
+            _proposals = null;
+        }
+
+        if (_reads is not null)
+        {
+            executor.Queue(_reads);
+            _reads = null;
+        }
+    }
+
+    /// <summary>Records a request's latency. To save time, the clock is read only once per flush.</summary>
+    private void Record(DurationHistogram durations, long askedAt)
+    {
+        if (askedAt != 0)
+        {
+            _now = _now == 0 ? time.GetTimestamp() : _now;
+            durations.Record((long)time.GetElapsedTime(askedAt, _now).TotalMicroseconds);
+        }
+    }
+
+    private ProposalWork Next()
+    {
+        if (_proposals is { IsFull: true } full)
+        {
+            executor.Queue(full);
+            _proposals = null;
+        }
+
+        return _proposals ??= new ProposalWork(engine);
+    }
+
+    private ReadWork NextRead()
+    {
+        if (_reads is { IsFull: true } full)
+        {
+            executor.Queue(full);
+            _reads = null;
+        }
+
+        return _reads ??= new ReadWork(engine);
+    }
+
+    private sealed class ProposalWork(ReadableEngine engine) : IThreadPoolWorkItem
+    {
+        private (PendingProposal Waiter, CommandResult Result, Exception? Error)[] _items =
+            new (PendingProposal, CommandResult, Exception?)[8];
+
+        private int _count;
+
+        public bool IsFull => _count == BatchMax;
+
+        public void Add(PendingProposal waiter, in CommandResult result, Exception? error)
+        {
+            if (_count == _items.Length)
+            {
+                Array.Resize(ref _items, Math.Min(BatchMax, _count * 4));
+            }
+
+            _items[_count++] = (waiter, result, error);
+        }
+
+        public void Execute()
+        {
+            for (var i = 0; i < _count; i++)
+            {
+                var item = _items[i];
+                _items[i] = default;
+                if (item is { Result.IsDetailDropped: true, Waiter: { Retryable: { } command, IsDone: false } })
+                {
+                    item.Result = Restore(command, item.Result);
+                }
+
+                if (item.Error is null)
+                {
+                    item.Waiter.TrySetResult(item.Result);
+                }
+                else
+                {
+                    item.Waiter.TrySetException(item.Error);
+                    _ = item.Waiter.Task.Exception; // Observe the exception: the node's own proposals are not awaited.
+                }
+            }
+        }
+
+        private CommandResult Restore(Command command, CommandResult result)
+        {
+            try
+            {
+                using var view = engine.TryOpenView();
+                return view is null ? result : DroppedDetail.Restore(command, result, view, engine.ResponseBytesMax);
+            }
+            catch (Exception e) when (e is IOException or EngineCorruptException)
+            {
+                // The result already marks its rows as missing, and the engine reports its own corruption.
+                return result;
+            }
+        }
+    }
+
+    /// <summary>Runs confirmed queries on one view opened after all of them were confirmed and applied.</summary>
+    private sealed class ReadWork(ReadableEngine engine) : IThreadPoolWorkItem
+    {
+        private (PendingRead Read, Exception? Error)[] _items = new (PendingRead, Exception?)[8];
+        private int _count;
+
+        public bool IsFull => _count == BatchMax;
+
+        public void Add(PendingRead read, Exception? error)
+        {
+            if (_count == _items.Length)
+            {
+                Array.Resize(ref _items, Math.Min(BatchMax, _count * 4));
+            }
+
+            _items[_count++] = (read, error);
+        }
+
+        public void Execute()
+        {
+            using var view = engine.TryOpenView();
+            var isCorrupt = engine.IsCorrupt();
+            for (var i = 0; i < _count; i++)
+            {
+                var (read, error) = _items[i];
+                _items[i] = default; // Do not let the batch keep a large response alive.
+                error ??= isCorrupt && !read.IsConfirmation ? new ClusterCorruptException() : null;
+                if (error is not null || view is null)
+                {
+                    read.TrySetException(error ?? new NodeStoppedException("it closed before the read ran."));
+                    continue;
+                }
+
+                try
+                {
+                    read.TrySetResult(read.Query.Execute(view, engine.ResponseBytesMax));
+                }
+#pragma warning disable CA1031 // A query's exception goes to its caller, and the other reads continue.
+                catch (Exception e)
+#pragma warning restore CA1031
+                {
+                    read.TrySetException(e);
+                }
+            }
+        }
+    }
+}

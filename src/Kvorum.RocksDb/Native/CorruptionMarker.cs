@@ -1,0 +1,34 @@
+using Kvorum.Kv;
+
+namespace Kvorum.RocksDb;
+
+/// <summary>
+/// A marker file in the engine's directory that records detected corruption. Without it, a restarted engine would serve
+/// requests until the corrupt block is read again.
+/// </summary>
+internal static class CorruptionMarker
+{
+    public const string Name = "DAMAGED";
+
+    public static void Write(string path, string damage)
+    {
+        try
+        {
+            File.WriteAllText(Path.Combine(path, Name), damage);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The disk itself is failing. The corruption is still reported, and will be detected again.
+        }
+    }
+
+    /// <exception cref="EngineCorruptException">The marker exists. The message repeats the recorded error.</exception>
+    public static void ThrowIfPresent(string path)
+    {
+        var marker = Path.Combine(path, Name);
+        if (File.Exists(marker))
+        {
+            throw new EngineCorruptException($"In the engine's previous run: {File.ReadAllText(marker)}");
+        }
+    }
+}

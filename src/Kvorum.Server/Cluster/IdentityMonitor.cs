@@ -1,0 +1,190 @@
+using System.Text;
+using Kvorum.Node;
+using Kvorum.Server.Doctor;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Applies the <see cref="IdentityRule"/> for as long as the node runs. It asks the addresses that refuse this node,
+/// and those of former and configured members, which would never call.
+/// </summary>
+/// <param name="end">Stops the node with a message.</param>
+internal sealed class IdentityMonitor(
+    ServerContext context, MemberMetadata metadata, IdentityExchange exchange, LiveCredentials tls, Action<string> end)
+{
+    /// <summary>Keeps a replaced node from starting, and holds the reason.</summary>
+    public const string ReplacedFileName = "replaced.txt";
+
+    /// <summary>A former member runs for a moment before it is told.</summary>
+    private const int RoundsMin = 3;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    private readonly Uri _address = MemberUrl.OwnPeerUrl(context.Options);
+    private readonly IdentityFindings _texts = new(context.Options, metadata);
+    private volatile Finding[] _findings = [];
+
+    /// <summary>The members of the larger cluster for which this node is paused; empty if it is not paused.</summary>
+    private Contact[] _pausedFor = [];
+
+    /// <summary>Thread-safe.</summary>
+    public IReadOnlyList<Finding> Findings => _findings;
+
+    public static string DuplicateText(MemberMetadata metadata, Uri running) =>
+        $"Node {metadata.Name} of cluster {metadata.ClusterId:x16} is already running at {running}, so this is a copy "
+        + "of its data or settings. If this one is the original, stop the other and start this one again. To add a "
+        + "member, use an empty data directory, another --name and --join. To make a separate cluster of a copied "
+        + "directory, use --force-new-cluster and another peer URL.";
+
+    public static string PredecessorText(
+        ServerOptions options, MemberMetadata metadata, Respondent running, bool isForced) =>
+        (running.HasLeader
+            ? $"Cluster {running.Cluster:x16} still has a leader, as {running.Name} at {running.Contact.Url} reports, "
+                + "and it has a member at this node's address. "
+            : $"Cluster {running.Cluster:x16} had a leader when this start was first refused, and {running.Name} at "
+                + $"{running.Contact.Url} still runs in it. ")
+        + (isForced ? "Forcing " : "Starting from a backup ")
+        + "would make this node a second cluster. To rejoin the running one, "
+        + (isForced
+            ? "start this node without --force-new-cluster. "
+            : $"move {UserInputText.Quote(options.DataPath)} away, and start this node with the cluster's "
+                + "--initial-cluster and --initial-cluster-state existing. ")
+        + $"To replace it, stop all its members and delete {SplitRecord.FileName} in this node's data directory. "
+        + (ReplacementClaim.IsWithheld(metadata, options, metadata.Members.Count)
+            ? "Then start this node with --ignore-running-cluster, because its --initial-cluster lists them. To run "
+                + "beside them, only add that flag."
+            : "To run beside it, add --ignore-running-cluster.");
+
+    /// <summary>Call it before the node serves.</summary>
+    public void Start(JobRunner jobs)
+    {
+        exchange.OnSuspended(context.Gate.Suspend);
+        jobs.Start(Job.IdentityWatch, RunAsync);
+    }
+
+    private async Task RunAsync(CancellationToken stop)
+    {
+        Dictionary<string, int> rounds = [];
+        while (true)
+        {
+            var (refusals, isSuspended, news) = exchange.TakeRefusals();
+            var contacts = IdentityRule.ContactsOf(Own(), context.Options, metadata, [.. _pausedFor, .. refusals]);
+            var all = await IdentityProbe.AskAsync(Own(), contacts, tls, stop).ConfigureAwait(false);
+            stop.ThrowIfCancellationRequested();
+            var own = Own();
+            var verdicts = all.ToLookup(other => IdentityRule.Decide(own, other, all));
+            if (TryYield(verdicts))
+            {
+                return;
+            }
+
+            var reported = verdicts[IdentityVerdict.Report];
+            Finding[] found = [.. reported.Select(_texts.Split), .. ForeignNodes(refusals, own)];
+            rounds = found.DistinctBy(finding => finding.Key)
+                .ToDictionary(finding => finding.Key, finding => rounds.GetValueOrDefault(finding.Key) + 1);
+            var larger = verdicts[IdentityVerdict.Pause].FirstOrDefault();
+            PauseFor(larger);
+            _findings = (larger, verdicts[IdentityVerdict.WaitForMembers].FirstOrDefault()) switch
+            {
+                ({ } member, _) => [_texts.Paused(member)],
+                (_, { } running) => [_texts.RestoreWaits(running)],
+                _ => [.. found.Where(finding => rounds[finding.Key] >= RoundsMin)],
+            };
+            if (isSuspended)
+            {
+                exchange.Resume();
+            }
+
+            foreach (var successor in reported.Where(other => other.Contact.Claim?.Cluster == other.Cluster))
+            {
+                exchange.RecordSplit(successor.Cluster);
+            }
+
+            await news.WaitAsync(Interval, context.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private OwnIdentity Own()
+    {
+        var status = context.Status;
+        var members = status.Members.Select(member => new ServerMember(
+            context.Members.NameOf(member.Node), member.Node, context.Members.PeerUrlOf(member.Node)));
+        return new(IdentityPhase.Running, metadata.ClusterId, metadata.Node, _address)
+        {
+            Process = exchange.Line,
+            HasLeader = status.Leader is not null,
+            Members = status.Members.Count > 0 ? [.. members] : metadata.Members,
+            Voters = [.. status.Members.Where(member => member.IsVoter).Select(member => member.Node)],
+            Removed = status.RemovedMembers,
+            IsUnused = metadata.Snapshot is not null && status is { LastLogTerm: 0, Members.Count: > 1 },
+            IgnoresRunningCluster = context.Options.IgnoresRunningCluster,
+            IsFounder = metadata.IsFounder(),
+            IsPaused = _pausedFor.Length > 0,
+        };
+    }
+
+    /// <summary>Begins, continues or ends a pause.</summary>
+    /// <param name="larger">A member of the larger cluster that lists this node; null if none has responded.</param>
+    private void PauseFor(Respondent? larger)
+    {
+        var isPaused = _pausedFor.Length > 0;
+        if (larger is null && isPaused)
+        {
+            _pausedFor = [];
+            context.Gate.Suspend(false);
+        }
+        else if (larger is { Members: { } members } && !isPaused)
+        {
+            _pausedFor = [.. Contact.Of(ContactReason.Caller, members), larger.Contact];
+            context.Gate.Suspend(true);
+        }
+    }
+
+    private IEnumerable<Finding> ForeignNodes(Contact[] refusals, OwnIdentity own)
+    {
+        var directories = refusals.Where(refusal => refusal.Reason is ContactReason.ForeignDirectory)
+            .Select(refusal => _texts.ForeignDirectory(refusal.Name, own.HasLeader));
+        var caller = exchange.TakeForeignCaller();
+        return caller is { } cluster ? directories.Append(_texts.ForeignCaller(cluster)) : directories;
+    }
+
+    private bool TryYield(ILookup<IdentityVerdict, Respondent> verdicts)
+    {
+        if (verdicts[IdentityVerdict.YieldToSuccessor].FirstOrDefault() is { } successor)
+        {
+            context.Gate.Close("its cluster was replaced");
+            end(RecordReplacement(successor));
+            return true;
+        }
+
+        if (verdicts[IdentityVerdict.YieldToDuplicate].FirstOrDefault() is { } duplicate)
+        {
+            context.Gate.Close("it is a copy of a running member");
+            end(DuplicateText(metadata, duplicate.Contact.Url));
+            return true;
+        }
+
+        return false;
+    }
+
+    /// <returns>The message for the operator.</returns>
+    private string RecordReplacement(Respondent successor)
+    {
+        var (path, contact) = (context.Options.DataPath, successor.Contact);
+        var message = $"node {metadata.Name} belongs to cluster {metadata.ClusterId:x16}, which was replaced by "
+            + $"cluster {successor.Cluster:x16}: a restore or --force-new-cluster at the address of {contact.Name} "
+            + $"({contact.Url}). The node serves nothing and keeps its data, which may hold writes that the new "
+            + $"cluster lacks. If the replacement was a mistake, stop the new cluster, delete {ReplacedFileName} in "
+            + "each former member's directory and start them again. Otherwise add this node to the new cluster: move "
+            + $"{UserInputText.Quote(path)} away and start it with --join URL in place of --initial-cluster.";
+        try
+        {
+            DirectoryNote.Save(path, ReplacedFileName, Encoding.UTF8.GetBytes($"{message}\n"));
+            return message;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return $"{message} Do not start it again as it is: {ReplacedFileName} could not be written ({e.Message}).";
+        }
+    }
+}

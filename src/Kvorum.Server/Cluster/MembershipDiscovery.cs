@@ -1,0 +1,113 @@
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// For a node that was added before its first start: reads the membership from the configured peer URLs, to learn the
+/// cluster's id and its own.
+/// </summary>
+internal sealed class MembershipDiscovery(ServerOptions options, ServerTls tls, ILogger logger, TimeProvider time)
+{
+    private readonly LogThrottle _failures = new(time);
+
+    /// <exception cref="IOException">This node is not a member, or no peer responded in time.</exception>
+    public async Task<MemberMetadata> DiscoverAsync(CancellationToken cancel)
+    {
+        var peers = options.InitialCluster.Where(member => member.Name != options.Name).ToArray();
+        if (peers.Length == 0)
+        {
+            throw new IOException(
+                $"--initial-cluster-state existing: '{options.DataPath}' holds no node data, and --initial-cluster "
+                + "lists no other member. If the data was lost, restore it; to join a cluster, use --join URL.");
+        }
+
+        var asked = time.GetTimestamp();
+        while (true)
+        {
+            var problem = "";
+            foreach (var peer in peers)
+            {
+                try
+                {
+                    return MetadataOf(await ReadMembersAsync(peer.PeerUrl, cancel).ConfigureAwait(false), asked);
+                }
+                catch (Exception error) when (error is HttpRequestException or FormatException
+                    || (error is OperationCanceledException && !cancel.IsCancellationRequested))
+                {
+                    problem = error is OperationCanceledException
+                        ? "no response in time"
+                        : MemberClient.ProblemOf(error);
+                    if (_failures.IsWorthLogging(problem))
+                    {
+                        logger.JoinFailed(peer.PeerUrl, problem);
+                    }
+                }
+            }
+
+            if (time.GetElapsedTime(asked) > ServerLimits.JoinTimeout)
+            {
+                throw new IOException(
+                    "--initial-cluster-state existing: no member responded within "
+                    + $"{ServerLimits.JoinTimeout.TotalSeconds} s: {problem}");
+            }
+
+            await Task.Delay(ServerLimits.JoinPause, time, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<string> GetAsync(HttpClient http, string root, CancellationToken cancel)
+    {
+        using var response = await http.GetAsync(new Uri($"{root}/v1/members"), cancel).ConfigureAwait(false);
+        var responseText = await response.Content.ReadAsStringAsync(cancel).ConfigureAwait(false);
+        var status = (int)response.StatusCode;
+        return response.IsSuccessStatusCode
+            ? responseText
+            : throw new FormatException(MemberClient.DetailOf(responseText, status)
+                + (status is 401 ? " A peer of release 0.2 needs --join-user and --join-password-file." : ""));
+    }
+
+    private static string EndpointIn(string responseText) => JsonNode.Parse(responseText)?["members"]?.AsArray()
+        .SelectMany(member => member?["clientUrls"] as JsonArray ?? []).FirstOrDefault()?.ToString() ?? "URL";
+
+    private async Task<string> ReadMembersAsync(Uri peer, CancellationToken cancel)
+    {
+        try
+        {
+            using var http = MemberClient.Create(MemberClient.NewPeerHandler(
+                (_, connecting) => PeerHttp.ConnectAsync(peer, tls.Peers, _ => true, connecting)));
+            return await GetAsync(http, $"http://any{MemberDirectory.MemberDomain}", cancel).ConfigureAwait(false);
+        }
+        catch (HttpRequestException error) when (error.InnerException is PeerHttpException { ClientUrl: { } clientUrl })
+        {
+            // Releases 0.1 and 0.2 serve the membership only on the client port.
+            using var http = MemberClient.Create(MemberClient.NewHandler(tls), options.Auth);
+            return await GetAsync(http, clientUrl, cancel).ConfigureAwait(false);
+        }
+    }
+
+    private MemberMetadata MetadataOf(string responseText, long asked)
+    {
+        var own = MemberUrl.OwnPeerUrl(options);
+        var metadata = JoinClient.Read(responseText, options.Name, own);
+        var self = metadata.Members.FirstOrDefault(member => member.Name == options.Name);
+        var ownText = MemberUrl.WithPort(own);
+        if (self is null && time.GetElapsedTime(asked) < ServerLimits.MembershipLagTimeout)
+        {
+            throw new FormatException($"{options.Name} is not a member yet");
+        }
+
+        if (self is null)
+        {
+            throw new IOException(
+                $"{options.Name} is not a member of cluster {metadata.ClusterId:x16}. Add it first: "
+                + $"kvorum member add {options.Name} --peer-url {ownText} --endpoints {EndpointIn(responseText)}");
+        }
+
+        return self.PeerUrl is null || self.PeerUrl == own
+            ? metadata
+            : throw new IOException(
+                $"Member {options.Name} is registered at {self.PeerUrl}, not at {ownText}: is another node using its "
+                + "name? Start it with that address, or remove the member and add it again.");
+    }
+}

@@ -1,0 +1,219 @@
+using Kvorum.Node;
+using Microsoft.Extensions.Logging;
+
+namespace Kvorum.Server;
+
+/// <summary>
+/// Periodically checks that this node is still a member, and that the membership lists its current addresses.
+/// </summary>
+internal sealed class MembershipMonitor(
+    IKvorum node, ServerOptions options, Func<IReadOnlyList<string>> rejectingPeers, ILogger logger,
+    TimeProvider time)
+{
+    /// <summary>The text by which a parent process of any release recognizes a removed node's output.</summary>
+    public const string RemovedText = "was removed from cluster";
+
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>
+    /// How long a node keeps running after its log records its removal, so that the others learn of it.
+    /// </summary>
+    private static readonly TimeSpan RemovedFor = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// How long peers must reject this node before it counts as removed. A peer may not yet know of a newly added node.
+    /// </summary>
+    private static readonly TimeSpan DisownedFor = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan RepublishDelayMax = TimeSpan.FromSeconds(30);
+
+    private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly string _ownPeerUrl = MemberUrl.Stored(MemberUrl.OwnPeerUrl(options));
+    private long? _removedSince;
+    private long? _disownedSince;
+    private long _publishedAt;
+    private int _metadataFormat = Kv.ClusterVersion.Initial;
+
+    /// <summary>
+    /// Whether the current membership has listed this process's peer URL. Any later change is an operator's 'member
+    /// update' ahead of a restart, and must not be reverted: peers may have no other way to find the restarted node.
+    /// </summary>
+    private volatile bool _isPeerUrlPublished;
+    private TimeSpan _republishDelay = TimeSpan.Zero;
+
+    /// <summary>The credentials for requests to peer ports.</summary>
+    public LiveCredentials Tls { get; init; } = LiveCredentials.None;
+
+    /// <summary>Completes with an explanation when this node is no longer a member.</summary>
+    public Task<string> Removed => _removed.Task;
+
+    /// <summary>
+    /// Whether the membership has listed this node's peer URL. Until it has, the node overwrites any other URL there.
+    /// </summary>
+    public bool IsPeerUrlPublished => _isPeerUrlPublished;
+
+    /// <summary>
+    /// Observes every status change, so that a 'member update' between two polls is not mistaken for an outdated URL.
+    /// </summary>
+    public void Follow(KvorumNode running) => _ = running.WaitForAsync(status => ObservePeerUrl(running, status));
+
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (!_removed.Task.IsCompleted)
+        {
+            // A single member cannot be removed, so poll less often to let an idle process sleep.
+            var isAlone = node.Status is { Role: NodeRole.Leader, Members.Count: 1 } status
+                && !IsAddressOutdated(status)
+                && _metadataFormat >= status.RequiredVersion;
+            await Task.Delay(isAlone ? 4 * Interval : Interval, time, stop).ConfigureAwait(false);
+            CheckForRemoval();
+            UpdateMetadataFormat();
+            await PublishAddressesAsync(stop).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Stops serving as soon as a peer reports this node's removal, before it can elect a leader with other former
+    /// members.
+    /// </summary>
+    public async Task FollowAsync(Task<string> removal, RequestGate gate, CancellationToken stop)
+    {
+        var peer = await removal.WaitAsync(stop).ConfigureAwait(false);
+        gate.Close("it was removed from its cluster");
+        End(RemovalText($"reported by {peer}"));
+    }
+
+    public void End(string message)
+    {
+        logger.WasRemoved(message);
+        _removed.TrySetResult(message);
+    }
+
+    private void UpdateMetadataFormat()
+    {
+        var required = node.Status.RequiredVersion;
+        try
+        {
+            if (_metadataFormat < required && MemberMetadata.Load(options.DataPath) is { } metadata
+                && metadata.Format < required)
+            {
+                (metadata with { Format = required }).Save(options.DataPath);
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Only an old build's error message depends on it, and the next start tries again.
+        }
+
+        _metadataFormat = required;
+    }
+
+    private void CheckForRemoval()
+    {
+        var now = time.GetTimestamp();
+        _removedSince = node.Status.IsRemoved ? _removedSince ?? now : null;
+        var disowning = rejectingPeers();
+        _disownedSince = disowning.Count > 0 ? _disownedSince ?? now : null;
+        if (_removedSince is { } removed && time.GetElapsedTime(removed, now) >= RemovedFor)
+        {
+            End(RemovalText("recorded in its log"));
+        }
+        else if (_disownedSince is { } disowned && time.GetElapsedTime(disowned, now) >= DisownedFor)
+        {
+            End(RemovalText($"reported by {string.Join(", ", disowning)}"));
+        }
+    }
+
+    private string RemovalText(string source) =>
+        $"node {options.Name} {RemovedText} {node.Status.ClusterId:x16} ({source}). "
+        + (options.JoinsAutomatically
+            ? "With --auto-join, its next start deletes its data and joins as a new member."
+            : $"To add it again as a new member, delete {options.DataPath} and start it with --join URL.");
+
+    /// <summary>Publishes this node's name and URLs if the membership lists different ones.</summary>
+    private async Task PublishAddressesAsync(CancellationToken stop)
+    {
+        ObservePeerUrl(node, node.Status);
+        if (node.Status is not { Leader: not null, IsJoint: false } status || !IsAddressOutdated(status)
+            || (_republishDelay > TimeSpan.Zero && time.GetElapsedTime(_publishedAt) < _republishDelay))
+        {
+            return;
+        }
+
+        var own = OwnAddress();
+        try
+        {
+            await ReleaseOwnUrlAsync(own, stop).ConfigureAwait(false);
+            var change = new MemberChange(MemberChangeKind.Update, own.Node, own);
+            await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
+            logger.ToldAddress(own.PeerUrl);
+            _republishDelay = TimeSpan.Zero;
+        }
+        catch (KvorumException error)
+        {
+            // Another change is under way, or there is no leader for the moment.
+            _publishedAt = time.GetTimestamp();
+            _republishDelay = TimeSpan.FromTicks(
+                Math.Clamp(_republishDelay.Ticks * 2, TimeSpan.TicksPerSecond, RepublishDelayMax.Ticks));
+            logger.AddressNotTold(error.Message);
+        }
+    }
+
+    /// <summary>
+    /// Clears this node's peer URL from another member that is still listed with it. Otherwise two members that swapped
+    /// addresses would wait for each other.
+    /// </summary>
+    private async Task ReleaseOwnUrlAsync(MemberAddress own, CancellationToken stop)
+    {
+        if (Holder() is null)
+        {
+            return;
+        }
+
+        // The holder may have published its new address while this node was away.
+        var at = await PeerHttp.IdentifyAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false);
+        await node.AlarmsAsync(options.RequestTimeout, stop).ConfigureAwait(false);
+        if (at?.Hello.Node == own.Node && Holder() is { } holder)
+        {
+            var change = new MemberChange(MemberChangeKind.Update, holder.Node, holder with { PeerUrl = "" });
+            await node.ChangeMembersAsync(change, isDryRun: false, options.RequestTimeout, stop).ConfigureAwait(false);
+        }
+
+        MemberAddress? Holder() => node.Status.Members.Select(member => member.Address)
+            .FirstOrDefault(other => other?.PeerUrl == own.PeerUrl && other.Node != own.Node);
+    }
+
+    private bool IsAddressOutdated(NodeStatus status)
+    {
+        var self = status.Members.FirstOrDefault(member => member.Node == node.Status.Node);
+        if (self.Node == 0 || self.Address is not { } address)
+        {
+            return false; // This node is not a member yet, or the cluster takes all addresses from flags.
+        }
+
+        // Missing client URLs need no update, because every handshake announces them.
+        var own = OwnAddress();
+        return address.Name != own.Name || address.PeerUrl != own.PeerUrl
+            || (address.ClientUrls.Count > 0 && !address.ClientUrls.SequenceEqual(own.ClientUrls));
+    }
+
+    private bool ObservePeerUrl(IKvorum running, NodeStatus status)
+    {
+        // A node that is still catching up passes through old memberships.
+        if (status.Leader is not null && running.IsAuthKnown && ListedPeerUrl(status) == _ownPeerUrl)
+        {
+            _isPeerUrlPublished = true;
+        }
+
+        return _isPeerUrlPublished;
+    }
+
+    private static string? ListedPeerUrl(NodeStatus status) =>
+        status.Members.FirstOrDefault(member => member.Node == status.Node).Address?.PeerUrl;
+
+    private MemberAddress OwnAddress() => new(
+        node.Status.Node,
+        options.Name,
+        _isPeerUrlPublished && ListedPeerUrl(node.Status) is { Length: > 0 } listed ? listed : _ownPeerUrl,
+        [.. options.AdvertiseClientUrls.Select(url => url.AbsoluteUri.TrimEnd('/'))]);
+}

@@ -1,0 +1,92 @@
+using Bytes = Kvorum.Client.Bytes;
+using ItemChange = Kvorum.Client.ItemChange;
+
+namespace Kvorum.Server.Etcd;
+
+/// <summary>
+/// Decides which idle consumers of a queue to wake: for each item that becomes free, the one that has waited longest. A
+/// woken consumer stops waiting. Not thread-safe.
+/// </summary>
+/// <param name="fromRevision">The first revision whose changes are passed to <see cref="Apply"/>.</param>
+internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
+{
+    /// <summary>The waiting consumers, ordered by the revision at which they began to wait.</summary>
+    private readonly SortedDictionary<(long From, long Serial), T> _waiting = [];
+
+    /// <summary>The free items, by marker key. An item is kept only while a waiting consumer has not seen it.</summary>
+    private readonly Dictionary<Bytes, (long Revision, int Woken)> _free = [];
+
+    /// <summary>Items that became free before this revision may be missing from <see cref="_free"/>.</summary>
+    private long _knownFrom = fromRevision;
+
+    private long _serial;
+
+    public bool HasFreeItems => _free.Count > 0;
+
+    public IReadOnlyCollection<T> Waiting => _waiting.Values;
+
+    /// <param name="from">The consumer found nothing that it could take before this revision.</param>
+    /// <returns>The consumer's position, to pass to <see cref="Leave"/>.</returns>
+    public (long From, long Serial) Join(T consumer, long from)
+    {
+        var position = (from, _serial++);
+        if (from < _knownFrom)
+        {
+            wake(consumer);
+        }
+        else
+        {
+            _waiting.Add(position, consumer);
+        }
+
+        return position;
+    }
+
+    public void Leave((long From, long Serial) position) => _waiting.Remove(position);
+
+    public void Apply(IEnumerable<ItemChange> changes)
+    {
+        foreach (var change in changes)
+        {
+            if (change.IsFree)
+            {
+                _free[change.Marker] = (change.Revision, 0);
+            }
+            else
+            {
+                _free.Remove(change.Marker);
+            }
+        }
+
+        Wake(static woken => woken == 0 ? 1 : 0);
+    }
+
+    /// <summary>
+    /// Doubles the number of woken consumers for each item that is still free, because those woken earlier may have
+    /// disconnected.
+    /// </summary>
+    public void WakeMore() => Wake(static woken => woken);
+
+    /// <param name="countAfter">
+    /// Returns how many consumers to wake for an item, given the number already woken for it.
+    /// </param>
+    private void Wake(Func<int, int> countAfter)
+    {
+        foreach (var (marker, (revision, woken)) in _free.OrderBy(item => item.Value.Revision).ToList())
+        {
+            var next = _waiting.TakeWhile(one => one.Key.From <= revision).Take(countAfter(woken)).ToList();
+            foreach (var (position, consumer) in next)
+            {
+                _waiting.Remove(position);
+                wake(consumer);
+            }
+
+            _free[marker] = (revision, woken + next.Count);
+            if (_waiting.Count == 0 || _waiting.Keys.First().From > revision)
+            {
+                _free.Remove(marker);
+                _knownFrom = Math.Max(_knownFrom, revision + 1);
+            }
+        }
+    }
+}

@@ -1,0 +1,181 @@
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// Searches one key's operations, in revision order, for the points where operations of unknown outcome must have
+/// changed the key. It ignores other keys, so a failure proves a violation, but a solution is only a hint.
+/// </summary>
+internal sealed class KeyOrder
+{
+    private readonly TotalOrder _order;
+    private readonly Func<int, long, long, bool> _mayChangeBetween;
+    private readonly List<(int Place, KeyOperation Part)> _events;
+    private readonly List<(int Place, KeyOperation Part)> _unknown;
+    private readonly List<Frame> _frames = [];
+    private readonly HashSet<(int Event, int Value, int Inserted, UInt128 Used)> _failed = [];
+
+    /// <param name="mayChangeBetween">
+    /// Whether an operation of unknown outcome may have created an unclaimed revision in the range (from, to].
+    /// </param>
+    public KeyOrder(
+        TotalOrder order,
+        List<(int Place, KeyOperation Part)> events,
+        List<(int Place, KeyOperation Part)> unknown,
+        Func<int, long, long, bool> mayChangeBetween)
+    {
+        _order = order;
+        _events = events;
+        _unknown = unknown;
+        _mayChangeBetween = mayChangeBetween;
+    }
+
+    /// <summary>
+    /// The furthest operation that the search reached. Valid after <see cref="TrySolve"/> returns false.
+    /// </summary>
+    public int Blocked { get; private set; } = -1;
+
+    /// <summary>The key's value just before the <see cref="Blocked"/> operation.</summary>
+    public int BlockedValue { get; private set; }
+
+    /// <summary>The key's value before each event, in the solution that was found.</summary>
+    public int[] ValuesBefore { get; private set; } = [];
+
+    /// <summary>
+    /// Finds operations of unknown outcome that explain the responses, and the revision range of each.
+    /// </summary>
+    /// <param name="unclaimedUpTo">Counts the revisions up to a given one that have no definite writer.</param>
+    /// <param name="stepsMax">The maximum number of search steps.</param>
+    /// <returns>Null when it gave up; false when there is no explanation.</returns>
+    public bool? TrySolve(Func<long, long> unclaimedUpTo, int stepsMax, List<(int Place, long After, long UpTo)> found)
+    {
+        if (_unknown.Count > 128)
+        {
+            return null;
+        }
+
+        var furthest = -1;
+        _frames.Add(new Frame(0, ValueTable.Absent, 0, 0, -1));
+        for (var steps = 0; _frames.Count > 0; steps++)
+        {
+            if (steps > stepsMax)
+            {
+                return null;
+            }
+
+            var top = _frames[^1];
+            if (top.Event == _events.Count)
+            {
+                Collect(found);
+                return true;
+            }
+
+            if (top.Event > furthest)
+            {
+                furthest = top.Event;
+                Blocked = _events[top.Event].Place;
+                BlockedValue = top.Value;
+            }
+
+            if (!TryNext(top, unclaimedUpTo))
+            {
+                _failed.Add((top.Event, top.Value, top.Inserted, top.Used));
+                _frames.RemoveAt(_frames.Count - 1);
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// Pushes the next untried successor of a frame: first the next event, then each operation of unknown outcome that
+    /// could be inserted before it.
+    /// </summary>
+    private bool TryNext(Frame top, Func<long, long> unclaimedUpTo)
+    {
+        var values = _order.Compiled.Values;
+        var part = _events[top.Event].Part;
+        var fits = part.TryApply(values, top.Value, out var after);
+        if (top.NextOption == 0)
+        {
+            top.NextOption = 1;
+            if (fits)
+            {
+                return TryPush(new Frame(top.Event + 1, after, 0, top.Used, -1)) || TryNext(top, unclaimedUpTo);
+            }
+        }
+
+        var from = top.Event == 0 ? _order.EmptyRevision : _order[_events[top.Event - 1].Place].Revision;
+        var to = _order[_events[top.Event].Place].Revision;
+        if ((fits && DeterminesValue(part)) || unclaimedUpTo(to) - unclaimedUpTo(from) <= top.Inserted)
+        {
+            return false;
+        }
+
+        while (top.NextOption <= _unknown.Count)
+        {
+            var option = top.NextOption++ - 1;
+            var bit = UInt128.One << option;
+            if ((top.Used & bit) == 0 && _mayChangeBetween(_unknown[option].Place, from, to)
+                && _unknown[option].Part.TryApply(values, top.Value, out var changed)
+                && TryPush(new Frame(top.Event, changed, top.Inserted + 1, top.Used | bit, option)))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool TryPush(Frame frame)
+    {
+        if (_failed.Contains((frame.Event, frame.Value, frame.Inserted, frame.Used)))
+        {
+            return false;
+        }
+
+        _frames.Add(frame);
+        return true;
+    }
+
+    /// <summary>
+    /// Whether the operation overwrites or observes the value. If it already fits, inserting a change before it is
+    /// useless.
+    /// </summary>
+    private static bool DeterminesValue(KeyOperation part)
+    {
+        var first = part.Steps[0];
+        return part.Operation.Succeeded && (first.Kind is StepKind.Write or StepKind.Delete or StepKind.CompareValue
+            || (first.IsSeen && first.Kind is StepKind.Read or StepKind.Append));
+    }
+
+    private void Collect(List<(int Place, long After, long UpTo)> found)
+    {
+        ValuesBefore = new int[_events.Count + 1];
+        foreach (var frame in _frames)
+        {
+            ValuesBefore[frame.Event] = frame.Value;
+            if (frame.Option >= 0)
+            {
+                var from = frame.Event == 0 ? _order.EmptyRevision : _order[_events[frame.Event - 1].Place].Revision;
+                found.Add((_unknown[frame.Option].Place, from, _order[_events[frame.Event].Place].Revision));
+            }
+        }
+    }
+
+    /// <param name="eventIndex">The next event.</param>
+    /// <param name="inserted">The number of operations of unknown outcome inserted since the previous event.</param>
+    /// <param name="option">The inserted operation that led to this frame; −1 if an event led to it.</param>
+    private sealed class Frame(int eventIndex, int value, int inserted, UInt128 used, int option)
+    {
+        public int Event { get; } = eventIndex;
+
+        public int Value { get; } = value;
+
+        public int Inserted { get; } = inserted;
+
+        public UInt128 Used { get; } = used;
+
+        public int Option { get; } = option;
+
+        public int NextOption { get; set; }
+    }
+}

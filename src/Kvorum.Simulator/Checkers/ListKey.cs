@@ -1,0 +1,46 @@
+namespace Kvorum.Simulator;
+
+/// <summary>One key's appends and reads, in the order of the history.</summary>
+internal sealed class ListKey(string text)
+{
+    public string Text { get; } = text;
+
+    /// <summary>
+    /// Whether the key is skipped, because it may have been overwritten or deleted, or its items are not unique.
+    /// </summary>
+    public bool IsLeftOut { get; set; }
+
+    public List<ListItem> Appends { get; } = [];
+
+    /// <summary>Maps an item to its index in <see cref="Appends"/>.</summary>
+    public Dictionary<string, int> Appended { get; } = new(StringComparer.Ordinal);
+
+    public List<VersionRead> Reads { get; } = [];
+
+    /// <summary>The items of the longest list read, as indexes into <see cref="Appends"/>.</summary>
+    public int[] Longest { get; set; } = [];
+
+    public int LongestReader { get; set; }
+}
+
+/// <summary>An item that a client tried to append.</summary>
+/// <param name="index">The operation that appended it.</param>
+/// <param name="mayHaveEffect">Whether the operation may have taken effect.</param>
+internal sealed class ListItem(string text, int index, bool mayHaveEffect)
+{
+    public string Text { get; } = text;
+
+    public int Place { get; } = index;
+
+    public bool MayHaveEffect { get; } = mayHaveEffect;
+
+    /// <summary>Whether the operation appended nothing more to this key.</summary>
+    public bool IsLast { get; set; } = true;
+
+    /// <summary>The number of the last read that found it.</summary>
+    public int LastSeenBy { get; set; } = -1;
+}
+
+/// <summary>The version of a list that an operation read.</summary>
+/// <param name="Outside">How many of the items were there without the operation's own appends.</param>
+internal sealed record VersionRead(int Place, int[] Items, int Outside);

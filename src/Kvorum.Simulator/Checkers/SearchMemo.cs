@@ -1,0 +1,98 @@
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// Tracks which operations <see cref="LinearizabilitySearch"/> has finished or tentatively placed, and remembers the
+/// visited combinations of these two sets and the key's state.
+/// </summary>
+/// <remarks>
+/// The words of the two bit sets are interleaved, and a finished operation is in both. Old operations thus form a
+/// prefix of full words and future ones a suffix of empty words, and neither is stored.
+/// </remarks>
+internal sealed class SearchMemo
+{
+    private readonly int _answered;
+    private readonly ulong[] _words;
+    private readonly HashSet<Entry> _met = new(Entry.Comparer);
+
+    public SearchMemo(int answered, int unknown)
+    {
+        _answered = answered;
+        _words = new ulong[2 * ((answered + 63) / 64 + (unknown + 63) / 64)];
+    }
+
+    /// <summary>Whether the operation is finished: it was taken, or no remaining operation can precede it.</summary>
+    public bool IsOver(int bit) => IsSet(bit, 0);
+
+    /// <summary>Whether the operation is finished, or tentatively placed before a write that hides it.</summary>
+    public bool IsPlaced(int bit) => IsSet(bit, 1);
+
+    public void ToggleOver(int bit) => Toggle(bit, 0);
+
+    public void TogglePlaced(int bit) => Toggle(bit, 1);
+
+    /// <summary>
+    /// Records the current sets with this state. Returns false if the combination was already visited.
+    /// </summary>
+    public bool TryVisit(int state, bool isUnobserved)
+    {
+        var full = 0;
+        while (full < _words.Length && _words[full] == ulong.MaxValue)
+        {
+            full++;
+        }
+
+        var end = _words.Length;
+        while (end > full && _words[end - 1] == 0)
+        {
+            end--;
+        }
+
+        return _met.Add(new Entry(full, state, isUnobserved, _words[full..end]));
+    }
+
+    private bool IsSet(int bit, int set)
+    {
+        var (word, mask) = Position(bit);
+        return (_words[word + set] & mask) != 0;
+    }
+
+    private void Toggle(int bit, int set)
+    {
+        var (word, mask) = Position(bit);
+        _words[word + set] ^= mask;
+    }
+
+    /// <summary>
+    /// Locates an operation's bit. Operations of unknown outcome use separate words, because most are never taken.
+    /// </summary>
+    private (int Word, ulong Mask) Position(int bit)
+    {
+        var position = bit < _answered ? bit : (_answered + 63) / 64 * 64 + bit - _answered;
+        return (2 * (position / 64), 1UL << (position % 64));
+    }
+
+    /// <summary>
+    /// A visited search state, with the bit sets trimmed of leading full words and trailing empty words.
+    /// </summary>
+    private readonly record struct Entry(int FullWords, int State, bool IsUnobserved, ulong[] Words)
+    {
+        public static readonly IEqualityComparer<Entry> Comparer = EqualityComparer<Entry>.Create(AreEqual, HashOf);
+
+        private static bool AreEqual(Entry left, Entry right) =>
+            left.FullWords == right.FullWords && left.State == right.State && left.IsUnobserved == right.IsUnobserved
+            && left.Words.AsSpan().SequenceEqual(right.Words);
+
+        private static int HashOf(Entry entry)
+        {
+            var hash = ((ulong)(uint)entry.State << 32) ^ ((ulong)(uint)entry.FullWords << 1)
+                ^ (entry.IsUnobserved ? 1UL : 0);
+            foreach (var word in entry.Words)
+            {
+                hash = (hash ^ word) * 0x9E3779B97F4A7C15UL;
+                hash ^= hash >> 29;
+            }
+
+            return (int)(hash ^ (hash >> 32));
+        }
+    }
+}

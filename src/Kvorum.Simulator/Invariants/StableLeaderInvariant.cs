@@ -1,0 +1,44 @@
+namespace Kvorum.Simulator;
+
+/// <summary>
+/// V2: a healthy majority settles on a leader and then holds no more elections, even if other nodes are faulty.
+/// </summary>
+internal sealed class StableLeaderInvariant
+{
+    /// <summary>Elections allowed after settling: one may have been under way.</summary>
+    private const int ElectionsMax = 2;
+
+    private long _settledAt = long.MaxValue;
+    private int _elections;
+    private int _priority;
+
+    /// <summary>Restarts the count of elections at the beginning of a phase.</summary>
+    /// <param name="settledAt">
+    /// The time from which leadership must be stable; <see cref="long.MaxValue"/> disables the check.
+    /// </param>
+    public void Begin(long settledAt)
+    {
+        _settledAt = settledAt;
+        _elections = 0;
+    }
+
+    public string? Elected(int node, ulong term, long now, int priority = 0)
+    {
+        // Leadership may move to a member of higher priority late, once a flapping member has become stable.
+        var isStepUp = priority > _priority;
+        _priority = priority;
+        if (now < _settledAt || isStepUp)
+        {
+            return null;
+        }
+
+        _elections++;
+        if (_elections <= ElectionsMax)
+        {
+            return null;
+        }
+
+        return $"Node {node} was elected in term {term}: leader change {_elections} in a healthy majority since "
+            + $"{_settledAt} µs.";
+    }
+}

@@ -1,0 +1,58 @@
+using Kvorum.Kv;
+using Kvorum.Raft;
+
+namespace Kvorum.Simulator;
+
+/// <summary>K6: a restarted node never serves an older state than it had before, and eventually serves again.</summary>
+internal sealed class RestartInvariants(SimRoster roster, CoverageCounters coverage) : WorldObserver
+{
+    private readonly LogIndex[] _applied = new LogIndex[SimSettings.NodeSlotsMax + 1];
+    private readonly LogIndex[] _mustReach = new LogIndex[SimSettings.NodeSlotsMax + 1];
+
+    public SimNode[] Nodes { get; set; } = [];
+
+    /// <summary>
+    /// Records the index that a restarted node must reach before it serves. Two cases are exempt: a blank node, which
+    /// the server treats as outdated, and an undetectable loss (a restored directory or a lost log tail).
+    /// </summary>
+    public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
+    {
+        var loss = Nodes[node - 1].UndetectedLoss;
+        var hasLostData = raft.LastEntry.Term == Term.Zero || loss is not null;
+
+        // A lost or misdirected write may show at any later start.
+        Nodes[node - 1].UndetectedLoss = loss is FaultKind.LostWrite or FaultKind.MisdirectedWrite ? loss : null;
+        _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
+        _mustReach[node] = _applied[node];
+        coverage.ReachIf(recovered.Committed > recovered.Applied, "restart.commit.known");
+    }
+
+    /// <summary>Exempts a node whose disk is wiped or corrupted by a fault beyond the cluster's tolerance.</summary>
+    public override void Lost(int node, Fault fault)
+    {
+        _applied[node] = LogIndex.Zero;
+        _mustReach[node] = LogIndex.Zero;
+    }
+
+    public override void Applied(
+        int node, ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash) =>
+        _applied[node] = LogIndex.Max(_applied[node], entries[^1].Index);
+
+    public override void Stepped(int node, RaftNode raft, Input input, Effects effects)
+    {
+        if (Nodes[node - 1].Process is { IsOpen: true, Kvorum.IsOutdated: false } process
+            && process.State.Index < _mustReach[node])
+        {
+            Report("K6", $"Node {node} serves entry {process.State.Index}, but had applied {_mustReach[node]}.");
+        }
+    }
+
+    public override void PhaseBegan(SimPhase phase)
+    {
+        if (phase is SimPhase.Ended && Array.Find(Nodes, node =>
+            roster.IsMember(node) && node.Process is { IsOpen: true, Kvorum.IsOutdated: true }) is { } stuck)
+        {
+            Report("K6", $"Node {stuck.NodeSlot} has caught up, but serves no local reads.");
+        }
+    }
+}
