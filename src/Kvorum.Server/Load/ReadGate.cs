@@ -39,12 +39,14 @@ internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
             }
 
             var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            _waiting.Enqueue((turn, bytes));
-            if (_waiting.Count == 1)
+
+            // The turn is scheduled first, so that a failed allocation cannot leave a waiter without one.
+            if (_waiting.Count == 0)
             {
                 schedule(BeginTurn);
             }
 
+            _waiting.Enqueue((turn, bytes));
             return turn.Task;
         }
     }
