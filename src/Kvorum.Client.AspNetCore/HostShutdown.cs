@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 
 namespace Kvorum.Client;
@@ -15,8 +14,15 @@ internal sealed class HostShutdown : IHostedLifecycleService
 
     public static void AddTo(IServiceCollection services)
     {
-        services.TryAddSingleton<HostShutdown>();
-        services.AddHostedService(provider => provider.GetRequiredService<HostShutdown>());
+        if (services.Any(service => service.ServiceType == typeof(HostShutdown)))
+        {
+            return;
+        }
+
+        // The first service stops last, and resolving one IHostedService still gives the application's own.
+        services.AddSingleton<HostShutdown>();
+        services.Insert(0, ServiceDescriptor.Singleton<IHostedService, HostShutdown>(
+            provider => provider.GetRequiredService<HostShutdown>()));
     }
 
     /// <returns>The same client.</returns>

@@ -12,6 +12,7 @@ internal sealed class LeaderService(
     : BackgroundService
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DefaultTtl = TimeSpan.FromSeconds(10);
 
     private readonly LeaderElection _election =
         new(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), $"leader-services/{name}", ttl);
@@ -55,6 +56,16 @@ internal sealed class LeaderService(
         await leadership.DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Ends a leadership whose client outlives the host, and would otherwise renew it forever.</summary>
+    private async Task ResignAfterTtlAsync(Leadership leadership)
+    {
+        await Task.Delay(ttl ?? DefaultTtl, leadership.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!leadership.Lost.IsCancellationRequested)
+        {
+            await ResignAsync(leadership).ConfigureAwait(false);
+        }
+    }
+
     /// <returns>False if the service failed in a way that the application survives.</returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
@@ -78,7 +89,11 @@ internal sealed class LeaderService(
         finally
         {
             // The instance resigns only after the service has stopped, so that two leaders never overlap.
-            if (!(_mayStillRun && stop.IsCancellationRequested))
+            if (_mayStillRun && stop.IsCancellationRequested)
+            {
+                _ = ResignAfterTtlAsync(leadership);
+            }
+            else
             {
                 await ResignAsync(leadership).ConfigureAwait(false);
             }

@@ -32,7 +32,9 @@ internal sealed partial class LockSession
             if (!_isSending)
             {
                 _isSending = true;
-                Detach(SendAllAsync);
+
+                // These requests are the application's own acquisitions and releases, so they keep their spans.
+                ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
             }
         }
         else if (queue.IsEmpty && _queues.GetValueOrDefault(queue.Prefix) == queue)
