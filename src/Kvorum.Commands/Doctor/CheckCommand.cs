@@ -84,7 +84,7 @@ internal static class CheckCommand
             true => "Consistent.",
             false when result.AreNodesEqual => "The nodes are consistent. Mirrors differed and were repaired.",
             false => "NOT CONSISTENT. Keep the differing node's directory for a bug report, and restart the node with "
-                + "an empty one and --join.",
+                + "an empty one and --join URL in place of --initial-cluster.",
             null => "Inconclusive: no difference was found, but not all nodes were compared.",
         });
     }

@@ -34,7 +34,8 @@ internal static unsafe class Status
         text.StartsWith("Corruption", StringComparison.Ordinal)
             ? new EngineCorruptException(
                 $"RocksDB found corrupt data in '{path}': {text}. It will not be served. Move the node's data "
-                + "directory away and restart the node with --join to recover from its peers "
+                + "directory away and restart the node with --join URL in place of --initial-cluster "
+                + "to recover from its peers "
                 + $"(docs/guide/operations.md). {WithoutPeers}")
             : new IOException(
                 text.Contains("No space left", StringComparison.Ordinal)
@@ -42,6 +43,7 @@ internal static unsafe class Status
                         + "recovers from its log without data loss."
                 : text.Contains("No such file", StringComparison.Ordinal)
                     ? $"RocksDB is missing a file in '{path}': {text}. Restore it, or move the node's data directory "
-                        + $"away and restart the node to recover from its peers. {WithoutPeers}"
+                        + "away and restart the node with --join URL in place of --initial-cluster "
+                        + $"to recover from its peers. {WithoutPeers}"
                 : $"RocksDB in '{path}': {text}");
 }

@@ -21,7 +21,7 @@ internal static class DiskFindings
                 Severity.Broken, "alarm-corrupt",
                 "Alarm CORRUPT is active: the nodes' data differed. Reads and writes fail.",
                 "Find the divergent node with 'kvorum check consistency', restart it with an empty directory and "
-                    + "--join, then run 'kvorum alarm disarm'.");
+                    + "--join URL in place of --initial-cluster, then run 'kvorum alarm disarm'.");
         }
 
         if (alarms.Contains("NOSPACE"))

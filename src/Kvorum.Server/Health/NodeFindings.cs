@@ -87,7 +87,7 @@ internal static class NodeFindings
             $"{string.Join(", ", group.Select(node => node.Name))} do not have the same state at log index "
                 + $"{group.Key}.",
             "Find the divergent node with 'kvorum check consistency'. Stop it, keep its directory for a bug report, "
-                + "and restart it with an empty one and --join.")
+                + "and restart it with an empty one and --join URL in place of --initial-cluster.")
         {
             Nodes = [.. group.Select(node => node.Name)],
         });

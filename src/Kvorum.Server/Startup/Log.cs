@@ -43,7 +43,8 @@ internal static partial class Log
 
     [LoggerMessage(2189, LogLevel.Warning,
         "This node was restored as a cluster of one, but --initial-cluster lists other members. If they return, they "
-        + "run as a separate cluster. To rejoin them, move the data directory away and use --join. To make them stop "
+        + "run as a separate cluster. To rejoin them, move the data directory away and use "
+        + "--join URL in place of --initial-cluster. To make them stop "
         + "when they return, add --ignore-running-cluster.")]
     public static partial void RestoredAlone(this ILogger logger);
 

@@ -154,7 +154,8 @@ internal static class WalDirectory
 
     private static IOException Missing(ServerOptions options) => Refusal(
         $"{UserInputText.Quote(options.WalPath ?? "")} does not hold this node's log. Is the volume mounted? If the "
-        + $"log is lost, move {UserInputText.Quote(options.DataPath)} away and use --join, so that the node recovers "
+        + $"log is lost, move {UserInputText.Quote(options.DataPath)} away and use "
+        + "--join URL in place of --initial-cluster, so that the node recovers "
         + "from its peers. Without peers or a backup, use 'kvorum snapshot salvage'.");
 
     private static IOException Refusal(string reason) => new($"--wal-dir: {reason}");
