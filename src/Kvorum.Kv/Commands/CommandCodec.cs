@@ -14,9 +14,9 @@ public static class CommandCodec
         + (command.Identity is { IsTrusted: false } sender ? ShortText.Size(sender.User) + 8 : 0);
 
     /// <summary>Writes exactly <see cref="Size"/> bytes.</summary>
-    /// <exception cref="ArgumentException">
-    /// <paramref name="output"/> is too short, or the command breaks a rule of <see cref="CommandValidation"/>.
-    /// </exception>
+    /// <remarks>
+    /// <paramref name="output"/> must have that length, and the command must pass <see cref="CommandValidation"/>.
+    /// </remarks>
     public static void Encode(Command command, Span<byte> output)
     {
         var writer = new ByteWriter(output);

@@ -23,7 +23,7 @@ public sealed class LogReplay(IEngine engine)
 
     public ulong StateHash => _machine.StateHash;
 
-    /// <summary>Whether an entry is a put, a delete or a transaction, which changes nothing but keys.</summary>
+    /// <summary>Whether an entry is a put, an append, a delete or a transaction.</summary>
     public static bool WritesOnlyKeys(ReadOnlyMemory<byte> encoded) =>
         EntryCodec.TryDecode(encoded, out var entry, out _) && entry.Kind is EntryKind.Command
         && CommandCodec.TryDecode(entry.Payload, out var command) && command is Put or Append or DeleteRange or Txn;
