@@ -12,7 +12,6 @@ internal sealed class LeaderService(
     : BackgroundService
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan DefaultTtl = TimeSpan.FromSeconds(10);
 
     private readonly LeaderElection _election =
         new(HostShutdown.Track(provider, provider.GetRequiredService<KvorumClient>()), $"leader-services/{name}", ttl);
@@ -59,7 +58,8 @@ internal sealed class LeaderService(
     /// <summary>Ends a leadership whose client outlives the host, and would otherwise renew it forever.</summary>
     private async Task ResignAfterTtlAsync(Leadership leadership)
     {
-        await Task.Delay(ttl ?? DefaultTtl, leadership.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(ttl ?? DistributedLock.DefaultTtl, leadership.Lost)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!leadership.Lost.IsCancellationRequested)
         {
             await ResignAsync(leadership).ConfigureAwait(false);
