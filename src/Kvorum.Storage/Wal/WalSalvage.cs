@@ -64,7 +64,9 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
             ? new SalvagedLog(_hardState, replay.IsComplete, found.LogStart, entries, _lastSeen)
             : SalvagedLog.Nothing with
             {
-                HardState = _hardState, IsStartKnown = replay.IsComplete, LastSeen = _lastSeen,
+                HardState = _hardState,
+                IsStartKnown = replay.IsComplete,
+                LastSeen = _lastSeen,
             };
     }
 
