@@ -98,6 +98,10 @@ public sealed class LimitsPageTests
         $"first bytes within {ServerLimits.RequestHeadersTimeout} |",
         $"and to {Member(new ConnectionPool(Budget), "LastingMax")}. When",
         $"as long as {Size(PeerGate.ProgressBytes)} arrive",
+        $"arrival, {Size(ReadGate.TurnBytes)} or {ReadGate.TurnBytes / ReadGate.InputBytesMin} connections",
+        $"hold over {Fraction(Budget.ReserveBytes, Budget.BytesMax)} of the budget",
+        $"Within {OfHeap(Headroom(Heap))} of the limit (at most {Size(Headroom(HugeHeap))})",
+        $"less than {Fraction(FreeBytesThatSuffice(), Headroom(Heap))} of that",
         $"less {DescriptorBudget.SpareMax} descriptors",
         $"| {Constant("LimitFindings.ConnectionsPercentMax")}% of the connections",
         $"is closed after {Constant("ConnectionBudget.TemporaryTime")}, or",
@@ -151,6 +155,17 @@ public sealed class LimitsPageTests
 
     private static long LogBytes(long heap) =>
         Member(Activator.CreateInstance(TypeNamed("LogWindow"), Options(heap), null)!, "_bytesMax"); // Nor is a class.
+
+    private static long Headroom(long heap) => Member(new HeapHeadroom(heap, () => 0, _ => { }), "_headroomBytes");
+
+    /// <summary>Finds how much a full collection must free, so that no connection is closed.</summary>
+    private static long FreeBytesThatSuffice() => Enumerable.Range(1, 768).Select(mib => (long)mib << 20).First(free =>
+    {
+        var used = Heap;
+        var headroom = new HeapHeadroom(
+            Heap, () => used, generation => used = generation == GC.MaxGeneration ? Heap - free : Heap);
+        return headroom.MakeRoom() == 0;
+    });
 
     private static string OfHeap(long bytes) =>
         Heap % bytes == 0 ? $"*H*/{Heap / bytes}" : $"{Fraction(bytes, Heap)} of *H*";
