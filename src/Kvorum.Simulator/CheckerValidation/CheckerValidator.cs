@@ -1,7 +1,7 @@
 namespace Kvorum.Simulator;
 
 /// <summary>The result of validating one history checker.</summary>
-/// <param name="Histories">The number of small histories on which it was compared with brute force.</param>
+/// <param name="Histories">The number of small histories on which the checker was compared with brute force.</param>
 /// <param name="Possible">How many of the small histories are valid.</param>
 /// <param name="Planted">The number of larger histories with a planted anomaly.</param>
 /// <param name="Mistake">The checker's first wrong verdict; null for none.</param>
@@ -33,7 +33,7 @@ public static class CheckerValidator
 
     /// <summary>Validates the checkers one at a time, as the result is enumerated.</summary>
     /// <param name="seed">The seed of the first history.</param>
-    /// <param name="histories">Small histories per judge.</param>
+    /// <param name="histories">The number of small histories to generate for each checker.</param>
     /// <param name="cancel">Stops the validation. The result then covers the histories checked so far.</param>
     public static IEnumerable<CheckerValidationResult> Run(ulong seed, long histories, CancellationToken cancel)
     {

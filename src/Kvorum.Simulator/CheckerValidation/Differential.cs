@@ -7,7 +7,7 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed record Differential(Mix[] Workloads, Rule Rules)
 {
-    /// <summary>The default number of histories per checker, twice the required 10,000.</summary>
+    /// <summary>The default number of histories per checker.</summary>
     public const int Histories = 20_000;
 
     public static Differential TotalOrder { get; } = new([Mix.Mixed], Rule.Revisions | Rule.Lengths);

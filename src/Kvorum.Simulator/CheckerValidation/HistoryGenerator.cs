@@ -66,7 +66,7 @@ internal sealed class HistoryGenerator
         var answered = new List<Operation>();
         foreach (var (_, call) in _calls.OrderBy(call => call.Effect))
         {
-            // A local read may look at an old state.
+            // A local (serializable) read may be stale, so it runs on any of the three newest states.
             var store = call.IsLocal ? stores[^(1 + Draw(Math.Min(3, stores.Count)))] : stores[^1];
             if (call.Outcome == OperationOutcome.NoEffect || (call.Outcome == OperationOutcome.Unknown && Draw(2) == 0))
             {
@@ -87,7 +87,8 @@ internal sealed class HistoryGenerator
     }
 
     /// <summary>
-    /// Adds a random call. Its times are multiples of 1,000 plus an offset of its own, to avoid ties.
+    /// Adds a random call. Its times are multiples of 1,000 plus an offset that is unique to the call, so that no two
+    /// calls have events at the same time.
     /// </summary>
     private void AddCall(int i, int client, int slack, long[] now)
     {

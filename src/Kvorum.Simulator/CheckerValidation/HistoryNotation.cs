@@ -7,8 +7,9 @@ namespace Kvorum.Simulator;
 /// operations, and "," separates steps. The prefix "no" marks an operation without effect, and "un" an unknown outcome.
 /// </summary>
 /// <remarks>
-/// Steps: "w key value", "r key value/mod" ("-" for nothing, "[a,b]" for a list), "a key item length", "c key expected
-/// value" (compare, then write); the last number is the operation's revision, 0 for none.
+/// A step is one of: "w key value" (write); "r key value/modRevision" (read; the value is "-" for an absent key and
+/// "[a,b]" for a list); "a key item length" (append); "c key expected value" (compare, then write). Each step is
+/// followed by the operation's revision, or by 0 if the response reported none.
 /// </remarks>
 internal static class HistoryNotation
 {

@@ -132,7 +132,8 @@ internal sealed class AppendKey(string key)
         {
             for (var i = 0; i < read.Items.Count; i++)
             {
-                if (read.Items[i] != longest!.Items[i]) // There is a read, so there is a longest.
+                // The longest list is not null, because there is at least one read.
+                if (read.Items[i] != longest!.Items[i])
                 {
                     return Violation("incompatible order", read.Operation, string.Create(
                         CultureInfo.InvariantCulture,
@@ -193,8 +194,9 @@ internal sealed class AppendKey(string key)
     }
 
     /// <summary>
-    /// Checks that each unclaimed list position can be filled by an append of unknown position that was invoked before
-    /// the position was known to be occupied. These deadlines rise with the position, so a greedy match suffices.
+    /// Checks that every list position whose item is unknown can be explained by an append whose position is unknown.
+    /// That append must have been invoked before any response showed the position to be occupied. These deadlines rise
+    /// with the position, so it suffices to assign the appends greedily, in invocation order.
     /// </summary>
     private Verdict? FindHole(Dictionary<long, AppendedItem> indexes)
     {
@@ -245,8 +247,8 @@ internal sealed class AppendKey(string key)
     }
 
     /// <summary>
-    /// Checks real-time order: after a response has reported a length, later appends report more and later reads at
-    /// least as much.
+    /// Checks real-time order: once a response has reported a list length, appends invoked later must report a greater
+    /// length, and reads invoked later must return at least that many items.
     /// </summary>
     private Verdict? FindLate()
     {
@@ -263,7 +265,8 @@ internal sealed class AppendKey(string key)
             var length = item.Length > 0 && item.IsAcknowledged ? item.Length : indexes.GetValueOrDefault(item.Text);
             if (length > 0 || item.IsAcknowledged)
             {
-                // An acknowledged item with no reported length that no read saw must come after the longest list.
+                // If an acknowledged append reported no length and no read saw its item, the item must lie beyond the
+                // end of the longest list that was read.
                 observations.Add(new LengthObservation(item.Operation, length > 0 ? length : longest.Count + 1, true));
             }
         }
@@ -325,5 +328,5 @@ internal sealed class AppendKey(string key)
 internal sealed record AppendedItem(
     Operation Operation, string Text, bool MayHaveEffect, bool IsAcknowledged, long Length);
 
-/// <param name="Items">Empty for an absent key.</param>
+/// <param name="Items">The list items that the read returned; empty if the key was absent.</param>
 internal sealed record ListRead(Operation Operation, List<string> Items);

@@ -1,6 +1,9 @@
 namespace Kvorum.Simulator;
 
-/// <summary>Finds the worst kind of cycle in a dependency graph, and the shortest of its kind.</summary>
+/// <summary>
+/// Finds the most severe kind of cycle in a dependency graph (G0, then G1c, G-single and G2), and reports the shortest
+/// cycle of that kind.
+/// </summary>
 internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
 {
     private const Dependency Versions = Dependency.Ww | Dependency.Wr | Dependency.Rw;
@@ -76,7 +79,10 @@ internal sealed class CycleFinder(ListHistory history, DependencyGraph graph)
         return shortest;
     }
 
-    /// <summary>Finds a path within one component by breadth-first search. With equal ends, it finds a cycle.</summary>
+    /// <summary>
+    /// Finds a shortest path within one strongly connected component, by breadth-first search. If <c>from</c> equals
+    /// <c>to</c>, the path is a cycle.
+    /// </summary>
     private List<DependencyGraph.Edge>? PathBetween(
         int from, int to, Dependency kinds, StronglyConnectedComponents components)
     {

@@ -115,8 +115,8 @@ internal sealed class DependencyGraph
     }
 
     /// <summary>
-    /// Adds real-time edges to each operation from the frontier: the completed operations that precede no other
-    /// completed operation. All other real-time edges follow by transitivity.
+    /// Adds the real-time edges. An operation gets edges only from the frontier at its invocation: the operations that
+    /// have returned by then and do not precede another that has. All other real-time edges follow by transitivity.
     /// </summary>
     private static void AddRealtime(ListHistory history, List<Edge> edges)
     {

@@ -6,7 +6,10 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class GapMatching
 {
-    /// <summary>Matching is skipped above this number of revision-operation pairs. It only prunes the search.</summary>
+    /// <summary>
+    /// The maximum number of revision-operation pairs. Above it no matching is computed, which is safe because the
+    /// matching only prunes the search.
+    /// </summary>
     private const long PairsMax = 1_000_000;
 
     private readonly Dictionary<long, int> _gapOf = [];
@@ -17,7 +20,8 @@ internal sealed class GapMatching
     private readonly Dictionary<int, int> _owner = [];
 
     /// <param name="gaps">
-    /// Revisions with no definite writer. One is optional if an acknowledged delete may have created it.
+    /// The revisions with no definite writer. A revision is optional, and need not be matched, if an acknowledged
+    /// delete may have created it.
     /// </param>
     /// <param name="candidates">Returns the operations that may have created a revision, likeliest first.</param>
     public GapMatching(

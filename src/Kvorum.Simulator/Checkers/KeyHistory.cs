@@ -1,10 +1,11 @@
 namespace Kvorum.Simulator;
 
-/// <summary>One key's part of an operation.</summary>
+/// <summary>The part of an operation that concerns a single key.</summary>
 /// <param name="Steps">The steps on this key.</param>
 /// <param name="Bit">The operation's index among those of this key. Completed operations come first.</param>
 /// <param name="ChecksFailure">
-/// Whether all of the operation's comparisons are on this key, so that one must be false here if the operation failed.
+/// Whether all of the operation's comparisons are on this key. If so, and the operation failed, at least one comparison
+/// must be false for this key's value.
 /// </param>
 internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, int Bit, bool ChecksFailure)
 {
@@ -23,11 +24,14 @@ internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, i
         && Array.Exists(Steps, IsOverwrite)
         && Array.TrueForAll(Steps, step => IsOverwrite(step) || step is { Kind: StepKind.Read, IsSeen: false });
 
-    /// <summary>Whether the operation completed and is read-only at any position in the order.</summary>
+    /// <summary>
+    /// Whether the operation completed and changes nothing wherever it is ordered, because it only reads and compares,
+    /// or because its comparison failed.
+    /// </summary>
     public bool IsReader { get; } = Operation.Outcome != OperationOutcome.Unknown && (!Operation.Succeeded
         || Array.TrueForAll(Steps, step => step.Kind is StepKind.Read or StepKind.CompareValue));
 
-    /// <summary>The state after this operation took effect on <paramref name="state"/>.</summary>
+    /// <summary>Computes the key's state after this operation takes effect on <paramref name="state"/>.</summary>
     /// <returns>
     /// False if the response would differ, or if an operation of unknown outcome would change nothing.
     /// </returns>
@@ -105,7 +109,7 @@ internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, i
     }
 }
 
-/// <summary>Splits a history into one per key.</summary>
+/// <summary>Splits a history into a separate history for each key.</summary>
 internal static class KeyHistory
 {
     /// <summary>

@@ -14,7 +14,8 @@ internal sealed class KeyOrder
     private readonly HashSet<(int Event, int Value, int Inserted, UInt128 Used)> _failed = [];
 
     /// <param name="mayChangeBetween">
-    /// Whether an operation of unknown outcome may have created an unclaimed revision in the range (from, to].
+    /// Takes an operation of unknown outcome and a revision range (from, to]. Returns whether the operation may have
+    /// created a revision in that range.
     /// </param>
     public KeyOrder(
         TotalOrder order,
@@ -36,7 +37,7 @@ internal sealed class KeyOrder
     /// <summary>The key's value just before the <see cref="Blocked"/> operation.</summary>
     public int BlockedValue { get; private set; }
 
-    /// <summary>The key's value before each event, in the solution that was found.</summary>
+    /// <summary>The key's value before each operation with a known revision, in the solution that was found.</summary>
     public int[] ValuesBefore { get; private set; } = [];
 
     /// <summary>
@@ -44,7 +45,7 @@ internal sealed class KeyOrder
     /// </summary>
     /// <param name="unclaimedUpTo">Counts the revisions up to a given one that have no definite writer.</param>
     /// <param name="stepsMax">The maximum number of search steps.</param>
-    /// <returns>Null when it gave up; false when there is no explanation.</returns>
+    /// <returns>True if an explanation was found, false if there is none, and null if the search hit a limit.</returns>
     public bool? TrySolve(Func<long, long> unclaimedUpTo, int stepsMax, List<(int Place, long After, long UpTo)> found)
     {
         if (_unknown.Count > 128)
@@ -86,8 +87,8 @@ internal sealed class KeyOrder
     }
 
     /// <summary>
-    /// Pushes the next untried successor of a frame: first the next event, then each operation of unknown outcome that
-    /// could be inserted before it.
+    /// Pushes the next untried successor of a search frame. It first tries to apply the next event (an operation with a
+    /// known revision), and then to insert each operation of unknown outcome before that event.
     /// </summary>
     private bool TryNext(Frame top, Func<long, long> unclaimedUpTo)
     {
@@ -137,8 +138,8 @@ internal sealed class KeyOrder
     }
 
     /// <summary>
-    /// Whether the operation overwrites or observes the value. If it already fits, inserting a change before it is
-    /// useless.
+    /// Whether the operation overwrites or observes the key's value. If such an operation already agrees with the
+    /// current value, the search need not try inserting a write of unknown outcome before it.
     /// </summary>
     private static bool DeterminesValue(KeyOperation part)
     {
@@ -161,7 +162,7 @@ internal sealed class KeyOrder
         }
     }
 
-    /// <param name="eventIndex">The next event.</param>
+    /// <param name="eventIndex">The index of the next event (an operation with a known revision) to apply.</param>
     /// <param name="inserted">The number of operations of unknown outcome inserted since the previous event.</param>
     /// <param name="option">The inserted operation that led to this frame; −1 if an event led to it.</param>
     private sealed class Frame(int eventIndex, int value, int inserted, UInt128 used, int option)

@@ -1,6 +1,6 @@
 namespace Kvorum.Simulator;
 
-/// <summary>A total order split by key.</summary>
+/// <summary>Groups the operations of a <see cref="TotalOrder"/> by the keys that they touch.</summary>
 internal sealed class KeyParts
 {
     private readonly TotalOrder _order;
@@ -47,7 +47,7 @@ internal sealed class KeyParts
     /// <summary>The operations of unknown outcome that may have touched the key.</summary>
     public List<(int Place, KeyOperation Part)> Unknown(int key) => _unknown[key];
 
-    /// <summary>The first event of a key at this revision or above.</summary>
+    /// <summary>Returns the position of the key's first operation with this revision or a higher one.</summary>
     public int EventAt(int key, long revision) => EventAt(_placed[key], revision);
 
     /// <summary>

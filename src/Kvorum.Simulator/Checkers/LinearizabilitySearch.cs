@@ -7,13 +7,15 @@ namespace Kvorum.Simulator;
 /// </summary>
 /// <remarks>
 /// Three pruning rules avoid trying every order of concurrent writes. None changes the verdict.
-/// <para>1. A blind write (one that reads nothing) is invisible if another blind write directly follows it. Taking a
-/// blind write therefore marks as "placed" all blind writes that may still precede it. A placed operation no longer
-/// blocks others. It may still be taken at a visible position, until an operation invoked after its return is taken. It
-/// loses the mark when an operation that must precede it is taken. Placements never conflict, because an operation that
-/// must come first is first placed no later.</para>
-/// <para>2. A blind write is not taken directly after another blind write or an operation of unknown outcome. The order
-/// without that earlier operation is equivalent: the operation is then placed, or never took effect.</para>
+/// <para>1. A blind write (one that reads nothing) is invisible if another blind write directly follows it. So when the
+/// search takes a blind write, it marks as "placed" every blind write that could be hidden just before it. A placed
+/// operation has a valid position and does not block other operations. The search may still take it at a visible
+/// position, until it takes an operation that was invoked after the placed one returned. The mark is removed when the
+/// search takes an operation that must precede the placed one. Placements never conflict: if A must precede B, then A
+/// is placed no later than B.</para>
+/// <para>2. A blind write is never taken directly after another blind write or an operation of unknown outcome. Leaving
+/// out that earlier operation gives an equivalent order, in which it is either placed (rule 1) or never took
+/// effect.</para>
 /// <para>3. A read-only operation whose response matches the current state is taken immediately, unless a remaining
 /// operation returned before it was invoked. Delaying it cannot help.</para>
 /// </remarks>
@@ -88,7 +90,8 @@ internal sealed class LinearizabilitySearch
                 return VerdictKind.Undecided;
             }
 
-            // Backtrack past forced reads (rule 3): if one led to a dead end, so would its alternatives.
+            // Backtrack past reads that were taken immediately because they matched the state (rule 3). If such a read
+            // led to a dead end, every alternative to it would too.
             var isForced = true;
             while (isForced)
             {
@@ -121,7 +124,7 @@ internal sealed class LinearizabilitySearch
         return null;
     }
 
-    /// <summary>Takes the first eligible operation whose call comes after the given event.</summary>
+    /// <summary>Adds to the order the first eligible operation whose call comes after the given event.</summary>
     private bool TryNext(int after)
     {
         var isHeldUp = false;
@@ -280,7 +283,10 @@ internal sealed class LinearizabilitySearch
 
     /// <param name="Event">The call of the operation taken.</param>
     /// <param name="State">The key's state before the operation.</param>
-    /// <param name="IsForced">Whether rule 3 took the operation, so that there is no alternative to try.</param>
+    /// <param name="IsForced">
+    /// Whether the operation is a read that matched the state and was taken immediately (rule 3), so that there is no
+    /// alternative to try.
+    /// </param>
     /// <param name="Changes">The size of the undo stack before the operation.</param>
     private readonly record struct Frame(int Event, int State, bool WasUnobserved, bool IsForced, int Changes);
 }

@@ -24,7 +24,7 @@ internal sealed class ListKey(string text)
 }
 
 /// <summary>An item that a client tried to append.</summary>
-/// <param name="index">The operation that appended it.</param>
+/// <param name="index">The index in the history of the operation that appended the item.</param>
 /// <param name="mayHaveEffect">Whether the operation may have taken effect.</param>
 internal sealed class ListItem(string text, int index, bool mayHaveEffect)
 {
@@ -34,13 +34,13 @@ internal sealed class ListItem(string text, int index, bool mayHaveEffect)
 
     public bool MayHaveEffect { get; } = mayHaveEffect;
 
-    /// <summary>Whether the operation appended nothing more to this key.</summary>
+    /// <summary>Whether this is the last item that its operation appended to this key.</summary>
     public bool IsLast { get; set; } = true;
 
-    /// <summary>The number of the last read that found it.</summary>
+    /// <summary>The index, among the key's reads, of the last read that returned this item; −1 if none did.</summary>
     public int LastSeenBy { get; set; } = -1;
 }
 
 /// <summary>The version of a list that an operation read.</summary>
-/// <param name="Outside">How many of the items were there without the operation's own appends.</param>
+/// <param name="Outside">The number of items, not counting those that the reading operation appended itself.</param>
 internal sealed record VersionRead(int Place, int[] Items, int Outside);

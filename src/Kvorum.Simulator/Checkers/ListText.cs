@@ -41,7 +41,10 @@ internal static class ListText
         return false;
     }
 
-    /// <summary>The canonical text: no white space; quotes, backslashes and control characters escaped.</summary>
+    /// <summary>
+    /// Formats a list as canonical JSON: without white space, and with quotes, backslashes and control characters
+    /// escaped.
+    /// </summary>
     public static string Write(IEnumerable<string> items)
     {
         var text = new StringBuilder("[");

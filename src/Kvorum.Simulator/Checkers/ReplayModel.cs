@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A model of the key space for replaying operations, with an undo log. It records the contradiction at the highest
-/// revision reached.
+/// A model of the key space for replaying operations, with an undo log. When responses contradict the model, it keeps
+/// the contradiction with the highest revision for the report.
 /// </summary>
 internal sealed class ReplayModel
 {
@@ -196,7 +196,8 @@ internal sealed class ReplayModel
     };
 
     /// <summary>
-    /// Whether the step counts as a change. Rewriting the same value does; deleting an absent key does not.
+    /// Whether the step modifies its key. Writing the same value again is a modification; deleting an absent key is
+    /// not.
     /// </summary>
     private bool IsChange(in CompiledStep step, int value) =>
         step.Kind is StepKind.Write or StepKind.Append || _state[step.Key] != value;

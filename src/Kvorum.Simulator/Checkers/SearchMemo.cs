@@ -5,8 +5,9 @@ namespace Kvorum.Simulator;
 /// visited combinations of these two sets and the key's state.
 /// </summary>
 /// <remarks>
-/// The words of the two bit sets are interleaved, and a finished operation is in both. Old operations thus form a
-/// prefix of full words and future ones a suffix of empty words, and neither is stored.
+/// The 64-bit words of the two bit sets are interleaved in one array, and a finished operation has its bit set in both.
+/// The array therefore starts with words of all ones (old operations) and ends with words of all zeros (future
+/// operations). A visited entry stores only the words in between.
 /// </remarks>
 internal sealed class SearchMemo
 {

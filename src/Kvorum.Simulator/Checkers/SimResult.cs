@@ -10,7 +10,7 @@ public sealed record SimResult
 {
     public required SimPlan Plan { get; init; }
 
-    /// <summary>Null when nothing was violated.</summary>
+    /// <summary>The violation that failed the run; null if the run passed.</summary>
     public required Violation? Violation { get; init; }
 
     /// <summary>A hash chained over every event. The same plan gives the same hash in every process.</summary>
@@ -21,7 +21,7 @@ public sealed record SimResult
     /// <summary>Each history checker's result. The first that is not valid becomes the run's violation.</summary>
     public required IReadOnlyList<Verdict> Verdicts { get; init; }
 
-    /// <summary>Virtual time in microseconds.</summary>
+    /// <summary>The length of the run, in microseconds of virtual time.</summary>
     public required long SimulatedTime { get; init; }
 
     public required long Events { get; init; }

@@ -65,7 +65,10 @@ internal sealed class TotalOrder
 
     public Operation this[int index] => Compiled.Operations[index];
 
-    /// <summary>The highest revision completed before the operation was invoked.</summary>
+    /// <summary>
+    /// The highest revision that any response had reported before the operation was invoked. Local reads, which may be
+    /// stale, are ignored.
+    /// </summary>
     public long Floor(int index) => _floors[index];
 
     public Verdict Violation(string anomaly, string explanation, params int[] indexes) =>
@@ -105,7 +108,8 @@ internal sealed class TotalOrder
     }
 
     /// <summary>
-    /// Finds an operation that its revision orders before another that had returned before it was invoked.
+    /// Finds a violation of real-time order: an operation that was invoked after another had returned, but whose
+    /// revision orders it first.
     /// </summary>
     public Verdict? FindStale()
     {
@@ -128,7 +132,9 @@ internal sealed class TotalOrder
         return null;
     }
 
-    /// <summary>Reports a violation if unclaimed revisions outnumber the writes of unknown outcome.</summary>
+    /// <summary>
+    /// Reports a violation if there are more revisions that no response accounts for than writes of unknown outcome.
+    /// </summary>
     public Verdict? FindLostRevision()
     {
         var claimed = 0L;

@@ -7,8 +7,8 @@ namespace Kvorum.Simulator;
 /// </summary>
 /// <remarks>
 /// For each revision that no response claims, the checker searches for an operation of unknown outcome that created it.
-/// A write acknowledged without a revision counts as unknown, and such a read is ignored. Comparisons use the state
-/// before their operation. Reads are checked by value, and appends by length.
+/// A write whose response has no revision is treated as having an unknown outcome, and a read without a revision is
+/// ignored. Comparisons use the state before their operation. Reads are checked by value, and appends by length.
 /// </remarks>
 /// <param name="emptyRevision">The revision of an empty store.</param>
 /// <param name="attemptsMax">How many placements of operations of unknown outcome to try before giving up.</param>

@@ -102,7 +102,9 @@ internal sealed class TotalOrderHints
         return null;
     }
 
-    /// <summary>Matches unclaimed revisions with operations of unknown outcome, before the replay starts.</summary>
+    /// <summary>
+    /// Matches the revisions that have no definite writer with operations of unknown outcome, before the replay starts.
+    /// </summary>
     public GapMatching Match()
     {
         var gaps = new List<(long Revision, bool IsOptional)>();
@@ -134,7 +136,7 @@ internal sealed class TotalOrderHints
     /// </summary>
     /// <param name="next">The position of the first operation with this revision or a higher one.</param>
     /// <param name="valueOf">Returns a key's value just before the revision.</param>
-    /// <param name="preferred">The operation to list first among those that are not required.</param>
+    /// <param name="preferred">An operation to list directly after the required ones; −1 for none.</param>
     public List<int> Unknown(long revision, int next, Func<int, int> valueOf, int preferred = -1)
     {
         var deadline = next < _deadlines.Length ? _deadlines[next] : long.MaxValue;

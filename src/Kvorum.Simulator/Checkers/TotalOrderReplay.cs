@@ -219,7 +219,7 @@ internal sealed class TotalOrderReplay
 
         public IEnumerator<int> Alternatives { get; } = alternatives;
 
-        /// <summary>The operation tried now; −1 before the first.</summary>
+        /// <summary>The operation that is currently assumed to have created the revision; −1 for none.</summary>
         public int Taken { get; set; } = -1;
     }
 }

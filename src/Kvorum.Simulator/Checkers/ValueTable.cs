@@ -64,7 +64,10 @@ internal sealed class ValueTable
         return id;
     }
 
-    /// <summary>The list with one more item; an absent key counts as an empty list.</summary>
+    /// <summary>
+    /// Returns the id of the list with the item appended, or <see cref="Refused"/> if the value is not a list. An
+    /// absent key is treated as an empty list.
+    /// </summary>
     public int Append(int value, int item)
     {
         var list = value == Absent ? EmptyList : value;
@@ -91,7 +94,7 @@ internal sealed class ValueTable
     /// <summary>The last item of a list; −1 when there is none.</summary>
     public int LastItem(int value) => _nodes[value].Item;
 
-    /// <summary>A list without its last item.</summary>
+    /// <summary>Returns the id of the given list without its last item.</summary>
     public int Shorter(int value) => _nodes[value].Parent;
 
     /// <summary>Formats a value for a message, abbreviating long ones.</summary>

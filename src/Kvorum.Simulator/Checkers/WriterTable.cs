@@ -82,8 +82,9 @@ internal sealed class WriterTable
     public bool IsClaimed(long revision) => _claimed.Contains(revision);
 
     /// <summary>
-    /// The newest revision whose state a read may show: the operation's own, or the one before when it goes on to
-    /// change the key; null when it has changed the key already, so that the read shows its own change.
+    /// Returns the newest revision whose state a read step may observe. That is the operation's own revision, or the
+    /// previous revision if a later step of the operation changes the key. Returns null if an earlier step changed the
+    /// key, because the read then sees that change.
     /// </summary>
     public long? ReadsAt(int index, int stepIndex)
     {

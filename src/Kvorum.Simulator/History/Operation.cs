@@ -71,17 +71,23 @@ public enum StepKind
 public readonly record struct Observation(string? Value, long ModRevision, long Length);
 
 /// <summary>One step of an operation. An operation's steps take effect in order and atomically.</summary>
-/// <param name="Argument">What is written, appended or expected; null for reads, deletes and "absent".</param>
+/// <param name="Argument">
+/// The value to write, append or compare with. Null for reads, for deletes, and for a comparison that expects an absent
+/// key.
+/// </param>
 /// <param name="Seen">The observed result; null if there was no response.</param>
 public sealed record Step(StepKind Kind, string Key, string? Argument, Observation? Seen)
 {
     /// <summary>The lease that a write attaches its key to; 0 for none.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The time to live of a write that is an operation's only step; 0 for none.</summary>
+    /// <summary>The key's time to live, for a write that is the only step of its operation; 0 for none.</summary>
     public long TtlSeconds { get; init; }
 
-    /// <summary>The revision to compact or read at; 0 until the client has resolved the planned offset.</summary>
+    /// <summary>
+    /// The revision to compact or read at. It is 0 until the client computes it from the offset in
+    /// <see cref="Argument"/>.
+    /// </summary>
     public long Revision { get; init; }
 }
 
@@ -95,9 +101,11 @@ public sealed record Step(StepKind Kind, string Key, string? Argument, Observati
 /// <param name="Revision">
 /// The revision at which a write took effect or a read was served, according to the response; 0 if not reported.
 /// </param>
-/// <param name="IsWrite">Whether it may change something.</param>
-/// <param name="IsLocal">Whether it is a possibly stale read, which is exempt from real-time checks.</param>
-/// <param name="Succeeded">False when a compare failed; true otherwise. Meaningless unless Done.</param>
+/// <param name="IsWrite">Whether the operation may change the store.</param>
+/// <param name="IsLocal">
+/// Whether the operation is a serializable read, which may be stale and is exempt from real-time checks.
+/// </param>
+/// <param name="Succeeded">False if a comparison failed. Meaningful only if the outcome is <c>Done</c>.</param>
 public sealed record Operation(
     int Number,
     int Client,

@@ -4,7 +4,7 @@ namespace Kvorum.Simulator;
 
 /// <summary>
 /// The reference copy of the committed log. The first commit of an index defines its entry, and later commits must
-/// agree (R4). The term of each commit is kept for the check of leader completeness (R3).
+/// agree (invariant R4). The term of each commit is kept for the check of leader completeness (invariant R3).
 /// </summary>
 internal sealed class CommittedList
 {

@@ -48,7 +48,8 @@ internal sealed class ConfirmedReads
                 _asked.TryAdd((0, barrier.RequestId), _lastSent);
                 break;
             case Receive { Message: ReadIndexRequest request }:
-                _asked.TryAdd((request.From.Value, request.RequestId), _lastSent); // A duplicate keeps its round.
+                // A duplicate request keeps the heartbeat round that was recorded for its first copy.
+                _asked.TryAdd((request.From.Value, request.RequestId), _lastSent);
                 break;
             case Receive { Message: HeartbeatReply reply } when reply.Term == term:
                 _replies[reply.From.Value] = Math.Max(

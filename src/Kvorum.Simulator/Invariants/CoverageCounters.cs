@@ -13,7 +13,10 @@ internal sealed class CoverageCounters(SimSettings settings) : WorldObserver
 
     public IReadOnlyDictionary<string, long> ToDictionary() => _counts.ToDictionary();
 
-    /// <summary>Counts a state that the caller detects, because a single Raft step does not show it.</summary>
+    /// <summary>
+    /// Increments the named counter if the condition holds. This is for states that the caller must detect, because a
+    /// single Raft step does not show them.
+    /// </summary>
     public void ReachIf(bool isReached, string name) => CountIf(isReached, name);
 
     public override void WriteWaits(Node.LoadResource resource) =>

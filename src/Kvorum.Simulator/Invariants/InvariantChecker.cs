@@ -137,7 +137,8 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
 
     public override void PhaseBegan(SimPhase phase)
     {
-        // Leadership must be stable after half the time that the run gives the majority to elect and settle.
+        // The liveness phase allows the healed majority a fixed time to elect a leader. Require stable leadership once
+        // half of that time has passed.
         var settles = 5L * settings.ElectionTicks * settings.TickMicroseconds + 5_000_000;
         _quiet.Begin(phase is SimPhase.Liveness ? Now + settles : long.MaxValue);
         if (phase is not SimPhase.Ended)
@@ -199,7 +200,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
 
         if (view.Last != record.Log.Last && _entries.TryFind(view.LogStart, out chain))
         {
-            record.Log.Reset(view.LogStart, chain); // The node crashed after installing a snapshot.
+            // The node crashed after saving a received snapshot but before resetting its log, so Raft discarded the
+            // recovered log. Reset the copy too.
+            record.Log.Reset(view.LogStart, chain);
         }
 
         Check("R4", _committed.Compare(node, record.Log, recovered.Applied));
@@ -207,8 +210,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
     }
 
     /// <summary>
-    /// Whether the node must still have its synced entries. A node with damage in one location must detect it, and then
-    /// stop voting or refuse to start. Only the loss of the newest write is undetectable.
+    /// Whether a restarted node must still have its synced entries. An undamaged node must. So must a node whose disk
+    /// was damaged in a single location and that may still vote: had it lost entries, it should have detected that and
+    /// stopped voting or refused to start. Only the loss of the newest write is undetectable.
     /// </summary>
     private static bool MustHaveKept(NodeRecord record, RecoveredState recovered) =>
         !record.IsDamaged || (record.IsDamagedOnce && recovered.MayVote);
@@ -255,8 +259,9 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
 
         if (view.Commit > before.Commit)
         {
-            // A leader appends a requested membership change before it counts acknowledgements, and an automatic one
-            // afterwards.
+            // Choose the membership whose quorum decided this commit. Within one step, a leader appends a requested
+            // membership change before it counts acknowledgements, so the new membership applies. It appends an
+            // automatic change afterwards, so the previous membership applies.
             var isAsked = input is ChangeMembers or Receive { Message: ChangeRequest };
             OnCommitted(node, record, view, isAsked ? record.Membership : inForce);
         }
@@ -304,7 +309,8 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         var log = record.Log;
         if (effects.LogStart is { } start)
         {
-            // After a crash between saving a snapshot and resetting the log, the first step repeats recovery's reset.
+            // Skip the check if the log already starts there. After a crash between saving a snapshot and resetting the
+            // log, the node's first step repeats the reset that was recorded at start-up.
             Check("R9", log.Start == start ? null : LogKeepsCommitted.CheckReset(node, log, record.View.Commit, start));
             if (!_entries.TryFind(start, out var startChain))
             {
@@ -315,7 +321,8 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
             record.QueueWrite(effects.Write, true, start, startChain);
             if (input is SnapshotInstalled)
             {
-                // The snapshot is already durable, and recovery prefers it to an older log.
+                // Treat the reset as durable at once: the snapshot is already on disk, and recovery prefers it to an
+                // older log.
                 record.Durable.Reset(start, startChain);
             }
         }
@@ -336,7 +343,7 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
         Check("R5", MonotonicityInvariant.CheckAppend(node, record.View, view, first.Id));
         if (!log.Reaches(first.Index))
         {
-            return; // The R9 check above has reported this.
+            return; // The append does not connect to the log, which the R9 check above has already reported.
         }
 
         record.TruncateMemberships(first.Index);

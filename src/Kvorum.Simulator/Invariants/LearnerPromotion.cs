@@ -9,7 +9,8 @@ namespace Kvorum.Simulator;
 internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
 {
     /// <summary>
-    /// For each leader and learner, the leader's last index at every tick for which the learner has been keeping up.
+    /// For each pair of leader and learner, the leader's last log index at each tick since the learner began to keep
+    /// up.
     /// </summary>
     private readonly Dictionary<(int Leader, NodeId Learner), (Term Term, List<LogIndex> Ends)> _streaks = [];
 

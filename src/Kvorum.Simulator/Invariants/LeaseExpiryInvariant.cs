@@ -5,10 +5,10 @@ namespace Kvorum.Simulator;
 
 /// <summary>
 /// Checks lease expiry, measured in ticks of the leader that proposes it.
-/// L1: a lease expires one TTL plus one election timeout after the leader applied its last renewal. A leader change
-/// extends it by only an election timeout, or repeated elections would keep it alive forever.
+/// L1: a lease expires at the latest one TTL, plus a margin, after the leader applied its last renewal. A leader change
+/// may add only the margin and not a new TTL, or repeated elections would keep the lease alive forever.
 /// L2: after an outage longer than its TTL, a lease gets time to be renewed.
-/// L3: a stall in applying entries counts as an outage, and no lease expires during its first stall.
+/// L3: a stall in applying entries is treated as an outage, and no lease expires during its first stall.
 /// L4: a renewal that is acknowledged before it is applied succeeds, with the acknowledged TTL.
 /// </summary>
 internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
@@ -17,7 +17,8 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
     private readonly Dictionary<long, long> _seconds = [];
 
     /// <summary>
-    /// Leases whose remaining TTL was checkpointed. They get less time after an outage, so L2 skips them.
+    /// The leases whose remaining TTL was checkpointed in the log. They get less than a full TTL after an outage, so
+    /// the check for premature expiry after an outage (L2) skips them.
     /// </summary>
     private readonly HashSet<long> _checkpointed = [];
 
@@ -110,8 +111,8 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
     }
 
     /// <summary>
-    /// Records that a node is leader. A leader may propose an expiry, held back from an earlier term, before its first
-    /// tick in the new term.
+    /// Records that a node is leader of a term. This cannot wait for its next tick, because a new leader may propose an
+    /// expiry that was held back from an earlier term before it ticks.
     /// </summary>
     public void Led(int node, ulong term) => _nodes[node]?.Lead(term);
 
@@ -122,7 +123,8 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
             return;
         }
 
-        // Allow two election timeouts: one is the production margin, and one covers queueing of the proposal.
+        // The expiry may be late by two election timeouts: one is the margin that the production code adds to a TTL,
+        // and the other allows for the proposal waiting in a queue.
         var life = seconds * 1_000_000 / settings.TickMicroseconds;
         var due = Math.Max(time.RenewalTickOf(expire.Id) + life, time.LeadsSince) + (2 * settings.ElectionTicks);
         due = time.GapEnd is { } gapEnd ? Math.Max(due, gapEnd + life + (2 * settings.ElectionTicks)) : due;
@@ -181,8 +183,9 @@ internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver
         public long GapUntil { get; set; }
 
         /// <summary>
-        /// The last gap in service: its length, its end as a tick and as virtual time, and the tick of the previous
-        /// gap's end or snapshot restore.
+        /// The last gap in service. <c>Ticks</c> is its length, <c>End</c> and <c>EndTime</c> are its end as a tick and
+        /// as virtual time, and <c>GapEndBefore</c> is the tick of the previous gap's end or of the last snapshot
+        /// restore, whichever is later.
         /// </summary>
         public (long Ticks, long End, long EndTime, long GapEndBefore) Outage { get; private set; }
 

@@ -37,7 +37,7 @@ internal sealed class LogImage
         _count = 0;
     }
 
-    /// <summary>Adds an entry; one at or below the end replaces the tail from there on.</summary>
+    /// <summary>Adds an entry. If the log already has that index, it is first truncated from there on.</summary>
     public void Append(EntryId id, ulong chain)
     {
         var position = (int)(id.Index.Value - Start.Index.Value - 1);

@@ -45,8 +45,8 @@ internal static class LogKeepsCommitted
     }
 
     /// <summary>
-    /// Checks that the replica's last entry matches the writes it issued, and that its log starts after a committed
-    /// entry of that log.
+    /// Checks that the last entry which the replica reports matches the log writes that it issued, and that the entry
+    /// just before the start of its log is committed and belongs to that log.
     /// </summary>
     public static string? CheckEnds(int node, LogImage log, in ReplicaView view)
     {

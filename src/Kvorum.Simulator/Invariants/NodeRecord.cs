@@ -36,7 +36,7 @@ internal sealed class NodeRecord
     /// <summary>The last term in which the node was leader since its latest start.</summary>
     public Term LedTerm { get; set; }
 
-    /// <summary>Match indexes of its peers in <see cref="LedTerm"/>, by id.</summary>
+    /// <summary>The match index of each peer, by node id, while this node leads <see cref="LedTerm"/>.</summary>
     public Dictionary<ulong, LogIndex> Matches { get; } = [];
 
     /// <summary>Checks the reads that the node serves as leader.</summary>
@@ -56,7 +56,8 @@ internal sealed class NodeRecord
     public Membership Membership => _memberships[^1].Membership;
 
     /// <summary>
-    /// The replica's membership when it was last compared with the one in its log, <see cref="Expected"/>.
+    /// The membership that the replica was using at the last comparison with the newest membership in its log
+    /// (<see cref="Expected"/>). The comparison is repeated only when either changes.
     /// </summary>
     public Membership? Seen { get; set; }
 
@@ -69,8 +70,8 @@ internal sealed class NodeRecord
         _memberships.Count > 1 ? _memberships[^2] : null;
 
     /// <summary>
-    /// Whether the node has synced the entry. An entry destroyed by a fault beyond the cluster's tolerance still
-    /// counts, because the leader may count an acknowledgement that was sent earlier.
+    /// Whether the node has synced the entry. This stays true if a data-loss fault destroys the entry later, because
+    /// the leader may still count an acknowledgement that was sent before the fault.
     /// </summary>
     public bool HasSynced(LogIndex index, ulong chain) =>
         Durable.Has(index, chain) || _before?.Has(index, chain) == true;

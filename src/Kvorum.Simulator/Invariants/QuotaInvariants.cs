@@ -84,7 +84,8 @@ internal sealed class QuotaInvariants(CoverageCounters coverage) : WorldObserver
     {
         coverage.ReachIf(true, $"quota.refused.{excess.Resource}".ToLowerInvariant());
 
-        // No command adds more bytes, keys or leases than its own length.
+        // The refusal must name the limit in force, and the command must be large enough to exceed it. A command cannot
+        // add more bytes, keys or leases than its payload has bytes.
         if (LimitOf(entry.Index, excess.Resource, excess.Subject) != excess.Limit
             || excess.Use + entry.Payload.Length <= excess.Limit)
         {

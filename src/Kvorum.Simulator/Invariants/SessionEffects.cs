@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K3: a command with a session stamp takes effect at most once, and its duplicates get the same response or are
-/// refused. Sessions that the log expires are dropped here too, so a first command can open them again.
+/// K3: a command that carries a client session id and sequence number takes effect at most once, and its duplicates get
+/// the same response or are refused. When the log expires a session, this class forgets it too, so that the client can
+/// open it again.
 /// </summary>
 internal sealed class SessionEffects
 {
@@ -44,7 +45,7 @@ internal sealed class SessionEffects
 
         if (result.Status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty or CommandStatus.QuotaExceeded)
         {
-            return false; // From cluster version 6 on, such a refused command opens no session.
+            return false; // From cluster version 6 on, a command that is refused for these reasons opens no session.
         }
 
         _lastUsed[stamp.Client] = index.Value;
@@ -82,7 +83,8 @@ internal sealed class SessionEffects
             _lastUsed.Remove(client);
             for (var sequence = 1UL; _responses.Remove((client, sequence)); sequence++)
             {
-                // A client numbers its commands without gaps.
+                // The loop condition removes the responses. Sequence numbers have no gaps, so the first missing one is
+                // the end.
             }
         }
     }

@@ -4,7 +4,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Simulator;
 
-/// <summary>S1: in a healthy cluster, only live data keeps a member above its quota or keeps NOSPACE raised.</summary>
+/// <summary>
+/// S1: in a healthy cluster, a member stays above its storage quota, or keeps its NOSPACE alarm, only because of live
+/// data, never because of history that could be compacted.
+/// </summary>
 internal sealed class SpaceInvariants(CoverageCounters coverage) : WorldObserver
 {
     /// <param name="members">The status of every member, taken while there are no faults or writes.</param>

@@ -5,7 +5,10 @@ namespace Kvorum.Simulator;
 /// </summary>
 internal sealed class StableLeaderInvariant
 {
-    /// <summary>Elections allowed after settling: one may have been under way.</summary>
+    /// <summary>
+    /// The number of elections tolerated after leadership should have become stable. It is not zero, because an
+    /// election may already be under way at that time.
+    /// </summary>
     private const int ElectionsMax = 2;
 
     private long _settledAt = long.MaxValue;
@@ -24,7 +27,8 @@ internal sealed class StableLeaderInvariant
 
     public string? Elected(int node, ulong term, long now, int priority = 0)
     {
-        // Leadership may move to a member of higher priority late, once a flapping member has become stable.
+        // Do not count a move of leadership to a member of higher priority. Such a move may come late, once a flapping
+        // member has become stable.
         var isStepUp = priority > _priority;
         _priority = priority;
         if (now < _settledAt || isStepUp)

@@ -51,7 +51,7 @@ internal sealed class StateLedger
         return null;
     }
 
-    /// <summary>R11: the running hash after an entry is the same everywhere.</summary>
+    /// <summary>R11: checks that all nodes have the same state hash after applying the same index.</summary>
     public string? Hashed(int node, LogIndex index, ulong hash)
     {
         var position = index.Value;
@@ -66,7 +66,10 @@ internal sealed class StateLedger
             : $"Node {node} has state hash {hash:x} at index {index}; node {first.Node} had {first.Hash:x}.";
     }
 
-    /// <summary>Whether a node's state can be compared with the replay now.</summary>
+    /// <summary>
+    /// Whether the reference replay has applied exactly this index, so that a node's state at the index can be compared
+    /// with it.
+    /// </summary>
     public bool IsAt(LogIndex index)
     {
         _replay.Publish();

@@ -16,7 +16,10 @@ internal static class ClientCommands
         or StepKind.TimeToLive or StepKind.Compact;
 
     /// <summary>Whether the operation has an effect that a duplicate in the log would repeat.</summary>
-    /// <remarks>A renewal without a session, as real clients send it, may be repeated freely.</remarks>
+    /// <remarks>
+    /// A lease renewal without a session, which is how real clients send it, is safe to repeat and so is not treated as
+    /// a write.
+    /// </remarks>
     public static bool IsWrite(PlannedOperation operation)
     {
         foreach (var step in operation.Steps)
@@ -43,12 +46,12 @@ internal static class ClientCommands
         };
     }
 
-    /// <summary>The lease that a step names.</summary>
+    /// <summary>Returns the id of the lease that a step refers to, which is stored in the step's key.</summary>
     public static long LeaseOf(Step step) => long.Parse(step.Key, CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Resolves the operation's revisions, which were planned as offsets from the newest one that its client knows. The
-    /// result is at least 1, because 0 would mean the current revision.
+    /// Computes the revisions that the operation compacts or reads at. The plan gives them as offsets from the newest
+    /// revision that the client has seen. Each result is at least 1, because 0 would mean the current revision.
     /// </summary>
     public static PlannedOperation At(PlannedOperation operation, long newest)
     {
@@ -136,7 +139,8 @@ internal static class ClientCommands
         var next = 0;
         for (var i = 0; i < seen.Length; i++)
         {
-            // A transaction that a bug has split returns too few results. The remaining steps get no observation.
+            // If a bug has split the transaction, the response has too few results. The remaining steps then get no
+            // observation.
             seen[i] = steps[i].Kind is StepKind.CompareValue || next == txn.Results.Count
                 ? steps[i]
                 : txn.Results[next++] switch

@@ -46,7 +46,8 @@ internal static class CompactionWorkload
             var kind = rng.Below(8);
             if (kind < 4)
             {
-                // If the delete removes a key, the client then compacts exactly at the delete's revision.
+                // Delete a key, then compact at the newest revision that the client has seen. If the key existed, that
+                // is exactly the delete's revision.
                 Add(client, at, new Step(StepKind.Delete, Workload.Register(settings, rng, at), null, null));
                 Compact(client, at, 0);
             }

@@ -3,7 +3,7 @@ namespace Kvorum.Simulator;
 /// <summary>The kinds of fault that a plan can inject. The values must stay stable for runs to be replayable.</summary>
 public enum FaultKind : byte
 {
-    // Network faults. Nodes is the isolated group, or the two ends of a link.
+    // Network faults. Fault.Nodes is a group of nodes, and most kinds affect the links between it and the other nodes.
     Partition = 1,
     OneWay = 2,
     Bridge = 3,
@@ -23,15 +23,18 @@ public enum FaultKind : byte
     PowerLoss = 25,
     GracefulStop = 26,
 
-    // Amount has the decimal digits DSOO. D is 1 if the node is first down for Duration. S is the number of syncs
-    // between the next snapshot's rename and the kill; if Amount is below 100, the kill follows a rename in the log
-    // directory instead. OO is the disk operation during recovery at which the power fails.
+    // Kills the process just before a sync, and then cuts the power while it recovers. Amount has the decimal digits
+    // DSOO. D is 1 if the node is first down for Duration. S is the number of syncs that complete before the kill,
+    // counted from the next sync of the snapshot directory (or of the log directory, if Amount is below 100). OO is the
+    // number of the disk operation during recovery at which the power fails.
     KillThenPowerLoss = 27,
 
-    // For Duration, the process alternates between pauses of Amount and brief runs. Its clock keeps running.
+    // For Duration, the process alternates between pauses of Amount microseconds and brief runs. Its clock keeps
+    // running.
     Starve = 35,
 
-    // For Duration, each turn of the applier takes Amount. An odd Amount slows all nodes, as a large delete does.
+    // For Duration, each run of the worker that applies entries takes Amount microseconds. An odd Amount slows all
+    // nodes, as a large delete does.
     SlowApply = 36,
 
     // Disk faults.
@@ -51,7 +54,8 @@ public enum FaultKind : byte
     WipedMajority = 51,
     RottenCopies = 52,
 
-    // ENOSPC from any call that writes, as on a copy-on-write file system. Amount: per million calls.
+    // Any disk call that writes may fail with ENOSPC, as on a copy-on-write file system. Amount is the number of
+    // failures per million calls.
     NoSpace = 53,
 
     // Clock faults.
@@ -68,8 +72,8 @@ public enum FaultKind : byte
     UpdateMember = 86,
     MoveMember = 87,
 
-    // Upgrades. UpgradeNode upgrades the first node that has the old build, searching from the one in Nodes. With an
-    // odd Amount, FinalizeUpgrade races with a rollback of the preceding node.
+    // Upgrades. UpgradeNode upgrades the first node that still runs the old build, starting the search at the node in
+    // Fault.Nodes. With an odd Amount, FinalizeUpgrade also rolls back the node before that one, to race with it.
     UpgradeNode = 100,
     RollBackNode = 101,
     FinalizeUpgrade = 102,
@@ -78,8 +82,10 @@ public enum FaultKind : byte
 /// <summary>
 /// One planned fault. A plan lists its faults explicitly, so that the shrinker can remove any of them.
 /// </summary>
-/// <param name="Number">The key of the fault's random draws. It is unchanged when other faults are removed.</param>
-/// <param name="At">Virtual time in microseconds.</param>
+/// <param name="Number">
+/// Identifies the fault and selects its random numbers. It stays the same when the shrinker removes other faults.
+/// </param>
+/// <param name="At">When the fault begins, in microseconds of virtual time.</param>
 /// <param name="Duration">How long the fault lasts; 0 if it is instantaneous.</param>
 /// <param name="Nodes">The affected node slots, numbered from 1. Their meaning depends on the kind.</param>
 /// <param name="Amount">
@@ -88,12 +94,13 @@ public enum FaultKind : byte
 public sealed record Fault(int Number, FaultKind Kind, long At, long Duration, IReadOnlyList<int> Nodes, long Amount);
 
 /// <summary>One planned request of a client.</summary>
-/// <param name="Number">The key of the operation's random draws.</param>
+/// <param name="Number">Identifies the operation within its plan.</param>
 /// <param name="At">The earliest send time. The client first finishes its previous request.</param>
-/// <param name="Steps">What it does; <see cref="Step.Seen"/> is null.</param>
-/// <param name="IsLocal">Whether it is a possibly stale read, which skips the read barrier.</param>
+/// <param name="Steps">The steps to execute. Their <see cref="Step.Seen"/> is still null.</param>
+/// <param name="IsLocal">Whether the operation is a serializable read, which skips ReadIndex and may be stale.</param>
 /// <param name="HasSession">
-/// Whether the write has a session stamp. Without one, it is not retried after an unknown outcome.
+/// Whether the write carries a session id and sequence number for deduplication. Without them, it is not retried after
+/// an unknown outcome.
 /// </param>
 public sealed record PlannedOperation(
     int Number, int Client, long At, IReadOnlyList<Step> Steps, bool IsLocal, bool HasSession);

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Generates lease operations. Clients attach keys (common ones, or ones that a few leases share), renew regularly or
-/// close to expiry, stop renewing, revoke, and query leases and their keys.
+/// Generates lease operations. Clients attach keys to a lease (keys of the main workload, or keys that a few leases
+/// share), renew it regularly or close to expiry, stop renewing it, revoke it, and query it and its keys.
 /// </summary>
 internal static class LeaseWorkload
 {
@@ -44,7 +44,8 @@ internal static class LeaseWorkload
     }
 
     /// <summary>
-    /// Generates writes with a TTL, both to keys that others overwrite and delete and to a few that are left to expire.
+    /// Generates writes with a TTL. Half go to keys that other operations overwrite and delete, and half to a few
+    /// separate keys that are left to expire.
     /// </summary>
     private static void DrawTtlWrites(RandomSequence rng, SimSettings settings, List<PlannedOperation> operations)
     {

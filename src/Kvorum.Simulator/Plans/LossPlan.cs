@@ -12,8 +12,8 @@ internal static class LossPlan
     public static bool IsBeyondTolerance(ulong seed) => Source(seed).Below(Share) == 0;
 
     /// <summary>
-    /// Whether a run beyond tolerance omits this kind of fault, because its damage would be indistinguishable from the
-    /// planned loss.
+    /// Whether this kind of fault is left out of a run that loses more data than the cluster tolerates, because its
+    /// effects could not be told apart from the planned loss.
     /// </summary>
     public static bool Spares(FaultKind kind) => kind
         is (>= FaultKind.BitRot and <= FaultKind.StaleWrite)

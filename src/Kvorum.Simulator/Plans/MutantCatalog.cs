@@ -3,10 +3,10 @@ namespace Kvorum.Simulator;
 /// <summary>A realistic bug that is seeded into the code to verify that the simulator finds it.</summary>
 /// <param name="Number">The bug's stable number in docs/simulator.md.</param>
 /// <param name="Bug">A description that completes the sentence "A node that …".</param>
-/// <param name="Origin">Where it was found; empty for a classic.</param>
+/// <param name="Origin">The system or publication that the bug comes from; empty if it has no specific source.</param>
 public sealed record Mutant(int Number, string Bug, string Origin)
 {
-    /// <summary>The highest number of the core consensus bugs.</summary>
+    /// <summary>Bugs numbered up to this value are in the core Raft algorithm.</summary>
     public const int RaftLast = 24;
 
     /// <summary>The number of seeds within which the bug must be found.</summary>

@@ -5,8 +5,9 @@ namespace Kvorum.Simulator;
 
 /// <summary>Formats and parses scenario files. The grammar is in docs/simulator.md.</summary>
 /// <remarks>
-/// One thing per line: "title …", "finds 13", "seed 42", "set voters 5", "fault 3 Crash at 12.5 for 2 nodes 1 2",
-/// "operation 17 client 2 at 3.21 session: append k1 a17; read k3". Times in seconds. '#' begins a comment line.
+/// Each line holds one item, such as "title …", "finds 13", "seed 42", "set voters 5",
+/// "fault 3 Crash at 12.5 for 2 nodes 1 2" or "operation 17 client 2 at 3.21 session: append k1 a17; read k3".
+/// Times are in seconds, and '#' begins a comment line.
 /// </remarks>
 public static class ScenarioText
 {

@@ -13,7 +13,8 @@ internal static class SettingsTable
     private const long PerMinuteMax = 60_000;
 
     /// <summary>
-    /// The shortest safety phase. A new cluster's nodes must all connect before one is cut off, or they wait for it.
+    /// The minimum length of the phase that injects faults, in microseconds. All nodes of a new cluster must have time
+    /// to connect before one is cut off, because otherwise the others wait for it.
     /// </summary>
     private const long SafetyPhaseMin = 500_000;
 
@@ -158,8 +159,8 @@ internal static class SettingsTable
     public static IReadOnlyList<Setting> All { get; } = [.. OfTheCluster, .. OfItsSurroundings];
 
     /// <summary>
-    /// The length of the phase that injects faults. The other phases are deadlines, so shortening them would itself
-    /// violate V1.
+    /// The setting for the length of the phase that injects faults, the only phase that the shrinker shortens. The
+    /// lengths of the other phases are deadlines, so shortening them would itself cause a liveness violation (V1).
     /// </summary>
     public static Setting SafetyPhase { get; } = All.First(setting => setting.Name == "safety-phase-us");
 
@@ -175,7 +176,7 @@ internal static class SettingsTable
     public static Setting? Find(string name) => All.FirstOrDefault(setting => setting.Name == name);
 }
 
-/// <summary>One setting: its name in scenario files, how to read it, how to change it.</summary>
+/// <summary>Describes one setting: its name in scenario files, and the functions that read and change it.</summary>
 /// <param name="Min">The smallest value that a scenario file may have.</param>
 /// <param name="Max">The largest value that a scenario file may have.</param>
 internal sealed record Setting(

@@ -45,7 +45,7 @@ public sealed record SimSettings
     /// <summary>The memory limit of each node; see <see cref="Node.NodeOptions.MemoryBytesMax"/>.</summary>
     public long MemoryBytesMax { get; init; } = 16L * 1024 * 1024 * 1024;
 
-    /// <summary>Every second value drawn for a register is padded to this length.</summary>
+    /// <summary>Half of the values that are written to register (non-list) keys are padded to this length.</summary>
     public int ValueBytes { get; init; }
 
     /// <summary>The idle time after which a client session expires; at least one second.</summary>
@@ -61,7 +61,9 @@ public sealed record SimSettings
     /// <summary>The number of leases granted per simulated minute.</summary>
     public int LeasesPerMinute { get; init; }
 
-    /// <summary>Writes with a time to live, per simulated minute; only where leases are used too.</summary>
+    /// <summary>
+    /// The number of writes with a TTL per simulated minute. Ignored if <see cref="LeasesPerMinute"/> is 0.
+    /// </summary>
     public int TtlWritesPerMinute { get; init; }
 
     /// <summary>The interval at which the leader checkpoints the remaining TTLs; at least 100 ms.</summary>
@@ -111,16 +113,16 @@ public sealed record SimSettings
     /// </summary>
     public int Sites { get; init; } = NodeSlotsMax;
 
-    /// <summary>Messages whose delay is 10 to 1,000 times the mean.</summary>
+    /// <summary>The number of messages per million whose delay is 10 to 1,000 times the mean.</summary>
     public int HeavyTailPerMillion { get; init; }
 
     // The disks.
     public int SyncMean { get; init; } = 300;
 
-    /// <summary>Syncs that take 10 to 1,000 times the mean.</summary>
+    /// <summary>The number of syncs per million that take 10 to 1,000 times the mean.</summary>
     public int SlowSyncPerMillion { get; init; }
 
-    /// <summary>The mean delay before each turn of the apply worker; 0 for none.</summary>
+    /// <summary>The mean delay before each run of the worker that applies committed entries; 0 for none.</summary>
     public int ApplyDelayMean { get; init; }
 
     /// <summary>
@@ -160,7 +162,8 @@ public sealed record SimSettings
     public IReadOnlyList<FaultRate> Faults { get; init; } = [];
 
     /// <summary>
-    /// Whether the plan includes one loss of more replicas than the cluster tolerates, which requires a safe halt.
+    /// Whether the plan includes a fault that destroys the data of more replicas than the cluster tolerates. The
+    /// cluster may then halt, but must stay safe and report the reason.
     /// </summary>
     public bool IsBeyondTolerance { get; init; }
 

@@ -4,7 +4,8 @@ namespace Kvorum.Simulator;
 internal static class SwarmSettings
 {
     /// <summary>
-    /// The limits per kind of fault. Only faults that the cluster recovers from unaided get high rates.
+    /// For each kind of fault: the percentage of runs that enable it, its highest rate and its longest mean duration.
+    /// Only faults that the cluster recovers from unaided get high rates.
     /// </summary>
     private static readonly (FaultKind Kind, int OnPercent, int PerMinuteMax, long DurationMax)[] Kinds =
     [
@@ -87,8 +88,8 @@ internal static class SwarmSettings
     }
 
     /// <summary>
-    /// Adds apply stalls to some runs with leases. Skips runs with little memory, where a stall would fill the backlog
-    /// and delay expiries beyond what L1 allows.
+    /// Adds stalls in applying entries to some runs with leases. Skips runs with little memory, where a stall would
+    /// fill the backlog and delay lease expiry beyond the deadline of invariant L1.
     /// </summary>
     private static SimSettings SlowApplies(RandomSequence rng, SimSettings settings) =>
         settings.LeasesPerMinute == 0 || settings.Faults.Count == 0 || rng.Below(2) == 0
@@ -127,7 +128,7 @@ internal static class SwarmSettings
             ? settings
             : settings with { AuthChangesPerMinute = rng.Pick([120, 600]) };
 
-    /// <summary>A third of the runs mix builds; the others use the latest throughout.</summary>
+    /// <summary>Mixes old and new builds in about a third of the runs. The others use only the latest build.</summary>
     private static SimSettings Upgrades(RandomSequence rng, SimSettings settings, bool isCalm) =>
         rng.Below(3) != 0 || isCalm || settings.IsBeyondTolerance
             ? settings with { NewBuilds = SimSettings.NodeSlotsMax }
@@ -158,7 +159,7 @@ internal static class SwarmSettings
 
     /// <summary>
     /// Gives some runs so little memory that most of the log is only on disk. Skips runs with slow links or disks,
-    /// where the resulting small windows could not sustain the load.
+    /// where the small replication windows that result could not sustain the load.
     /// </summary>
     private static SimSettings Memory(RandomSequence rng, SimSettings settings) =>
         rng.Below(4) != 0 || settings.DelayMean > 2_000 || settings.SyncMean > 3_000 ? settings : settings with
@@ -171,8 +172,8 @@ internal static class SwarmSettings
         };
 
     /// <summary>
-    /// Gives some runs round trips of up to 300 ms between sites. Kvorum supports these with the default timeouts and
-    /// windows, so short timeouts and tiny windows are raised.
+    /// Gives some runs round trips of up to 300 ms between sites. Kvorum supports such distances with its default
+    /// timeouts and replication windows, so these runs raise any short timeout or tiny window that was drawn.
     /// </summary>
     private static SimSettings Distance(RandomSequence rng, SimSettings settings) =>
         rng.Below(6) != 0 || settings.MemoryBytesMax != new SimSettings().MemoryBytesMax ? settings : settings with
@@ -264,7 +265,8 @@ internal static class SwarmSettings
     }
 
     /// <summary>
-    /// Raises the client timeout when small replication windows meet slow links or disks, where long waits are no bug.
+    /// Raises the client timeout in runs that combine a small replication window with slow links or disks, because long
+    /// waits are expected there.
     /// </summary>
     private static SimSettings WithLongerTimeout(SimSettings settings)
     {
@@ -284,7 +286,8 @@ internal static class SwarmSettings
         };
         if (settings.DelayMean >= 2_000)
         {
-            // Tiny chunks over a slow network, perhaps one at a time, would take longer than a phase.
+            // Enforce a minimum snapshot chunk size. Sending a snapshot in tiny chunks over a slow network, perhaps one
+            // chunk at a time, would take longer than a phase of the run.
             const int ChunkBytes = 4 * 1024;
             settings = settings with { SnapshotChunkBytesMax = Math.Max(ChunkBytes, settings.SnapshotChunkBytesMax) };
         }
@@ -304,7 +307,7 @@ internal static class SwarmSettings
     {
         if (settings.IsBeyondTolerance)
         {
-            return settings; // Such a run tests only the planned data loss.
+            return settings; // A run that loses more data than the cluster tolerates tests only that loss.
         }
 
         settings = settings with { Learners = rng.Pick([0, 0, 0, 1, 2, 3]) };

@@ -6,13 +6,17 @@ namespace Kvorum.Simulator;
 internal static class Workload
 {
     /// <summary>
-    /// The mean number of operations on a key before it is replaced. Checking time grows superlinearly with it.
+    /// The mean number of operations on a key before the workload moves on to fresh keys. The time to check a key's
+    /// history grows faster than linearly with this number.
     /// </summary>
     private const int OperationsPerKey = 40;
 
     private const long Begins = 100_000;
 
-    /// <summary>When client 1 goes idle to let its session expire. By then it has used the session.</summary>
+    /// <summary>
+    /// The virtual time at which client 1 goes idle, so that its session expires. It is late enough for the client to
+    /// have used its session.
+    /// </summary>
     private const long RestBegins = 3_000_000;
 
     public static IReadOnlyList<PlannedOperation> Draw(ulong seed, SimSettings settings)
@@ -82,7 +86,7 @@ internal static class Workload
             _ => Several(number, settings, rng, turn),
         };
 
-        // A delete has no unique value, so it needs a session stamp to be identified in the log.
+        // A delete always gets a session stamp, because it writes no unique value by which to find it in the log.
         return new PlannedOperation(number, client, at, steps, false, hasSession || steps[0].Kind is StepKind.Delete);
     }
 

@@ -35,7 +35,7 @@ internal sealed class RandomSequence(KeyedRandom rng, RandomStreamId stream, ulo
         var zeros = BitOperations.LeadingZeroCount(bits);
         var fraction = ((bits << zeros) >> 47) & 0xFFFF;
         var log2 = ((ulong)zeros << 16) + 65536 - fraction;
-        const ulong NaturalLog2 = 45_426; // ln 2 in 1/65,536.
+        const ulong NaturalLog2 = 45_426; // ln 2 as 16.16 fixed point.
         return (long)(((log2 * NaturalLog2) >> 16) * (ulong)mean >> 16);
     }
 

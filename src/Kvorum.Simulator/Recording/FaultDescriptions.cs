@@ -111,7 +111,8 @@ internal static class FaultDescriptions
         return fault.Kind switch
         {
             FaultKind.OldLeaderReturns when group.Length == 0 => [], // There was no leader.
-            FaultKind.Bridge when group.Length == 1 || rest.Length == 0 => [], // One side is empty.
+            // One side of the partition is empty, so no link is cut.
+            FaultKind.Bridge when group.Length == 1 || rest.Length == 0 => [],
             FaultKind.MajoritiesRing => OfRing(id, all),
             FaultKind.OneWay when fault.Amount % 2 == 0 => [OfOneWay(id, group, rest)],
             FaultKind.OneWay => [OfOneWay(id, rest, group)],

@@ -61,7 +61,7 @@ internal sealed class RunRecorder : WorldObserver
         Save();
     }
 
-    /// <summary>Records every change of state at once, instead of ten times a second.</summary>
+    /// <summary>Whether to record each change of a node's state immediately, instead of ten times a second.</summary>
     public bool IsExact { get; init; }
 
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)

@@ -164,7 +164,8 @@ public sealed class ScriptedRun
             _world.RunNext();
             if (_isViolated)
             {
-                _observers.Remove(_rules); // The checker's state is invalid after a violation.
+                // Stop checking invariants: the checker's state is invalid after a violation.
+                _observers.Remove(_rules);
             }
         }
 

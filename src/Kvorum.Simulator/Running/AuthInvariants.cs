@@ -5,7 +5,8 @@ namespace Kvorum.Simulator;
 
 /// <summary>
 /// A1: unless it is a retry, a command is refused if and only if the permissions at its log index forbid it.
-/// A2: a restarted node eventually trusts its permissions, but not before it has applied the changes in its log.
+/// A2: a restarted node eventually treats its permissions as current, but not before it has applied the permission
+/// changes in its log.
 /// </summary>
 internal sealed class AuthInvariants(SimRoster roster, CoverageCounters coverage) : WorldObserver
 {

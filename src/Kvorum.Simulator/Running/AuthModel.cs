@@ -89,8 +89,8 @@ internal sealed class AuthModel
     };
 
     /// <summary>
-    /// Whether the user's permissions cover a range. It suffices to test the range's start and the first key after each
-    /// permission.
+    /// Whether the user's permissions cover a key range. An uncovered gap can begin only at the start of the range or
+    /// directly after the end of a permission, so only those keys are tested.
     /// </summary>
     private bool Covers(string user, KeyAccess access, string start, string end)
     {

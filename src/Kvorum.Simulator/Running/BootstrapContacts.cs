@@ -1,9 +1,9 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Tracks which initial voters have yet to connect to each other. A node with an empty log votes only after it has met
-/// all of them, because those it has met might have been wiped. A node that another still waits for must therefore not
-/// stay faulty.
+/// Tracks which initial voters have yet to connect to each other. A node with an empty log votes only after it has
+/// connected to all of them, because the ones that it has reached so far might have been wiped. The simulator must
+/// therefore not leave a node faulty while another still waits for it.
 /// </summary>
 internal sealed class BootstrapContacts(SimNetwork network, SimNode[] nodes, FaultBudget faultBudget, int voters)
 {

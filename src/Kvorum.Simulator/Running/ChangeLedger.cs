@@ -6,7 +6,7 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>One change of a key, as a watcher must receive it.</summary>
-/// <param name="Value">What was written; null: the key was deleted.</param>
+/// <param name="Value">The new value; null if the key was deleted.</param>
 /// <param name="IsCreated">Whether the key did not exist before.</param>
 /// <param name="Before">The previous value; null if the key did not exist.</param>
 internal readonly record struct WrittenValue(long Revision, string Key, string? Value, bool IsCreated, string? Before)

@@ -26,7 +26,9 @@ internal static class CheckerSelfTest
     ];
 
     /// <summary>Runs all cases.</summary>
-    /// <returns>The first case that was misjudged; null if all checks are right.</returns>
+    /// <returns>
+    /// A violation that names the first case in which a check gave the wrong result; null if none did.
+    /// </returns>
     public static Violation? Run()
     {
         foreach (var (planted, isWrong, check) in Cases)

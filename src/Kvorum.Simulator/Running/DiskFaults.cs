@@ -70,7 +70,7 @@ internal sealed class DiskFaults(SimWorld world, SimNode[] nodes, FaultDriver dr
         }
 
         node.IsDamaged = true;
-        node.HasLatentDamage = true; // The damage may surface at any later start.
+        node.HasLatentDamage = true; // The node may not detect the damage until some later start.
         node.UndetectedLoss ??= IsTailLostUnseen(fault.Kind) ? fault.Kind : null;
         node.Crash(CrashKeeps.Everything);
         change();

@@ -104,7 +104,10 @@ internal sealed class EffectLedger : WorldObserver
         return operation;
     }
 
-    /// <summary>A compaction succeeds without an effect if a member has trimmed that history already.</summary>
+    /// <summary>
+    /// Whether the operation is a compaction of history that a member has already trimmed to stay within its quota.
+    /// Such a compaction is acknowledged although it has no effect in the log.
+    /// </summary>
     private bool IsAnticipated(Operation operation) =>
         operation.Steps is [{ Kind: StepKind.Compact } step] && step.Revision <= _trimmed;
 

@@ -4,13 +4,15 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Limits data loss to what Raft can tolerate. At most a minority of voters is damaged. A node may lose durable data
-/// only if the newest term has a commit, and other voters that form a majority hold all committed entries and all
-/// entries that the node acknowledged, which a leader may still count.
+/// Limits injected data loss to what Raft can tolerate. At most a minority of the voters is damaged at a time. A node
+/// may lose durable data only if an entry of the newest term is committed, and a majority of the voters, not counting
+/// the node, hold all committed entries. That majority must also hold every entry that the node acknowledged, because a
+/// leader may still count the acknowledgement.
 /// </summary>
 /// <remarks>
-/// The rule must be this strict because a lost log tail or a restored old directory looks intact. Only the leader can
-/// detect it, so no implementation is safe if the others can elect a leader that lacks the entries.
+/// The rule must be this strict because a node that lost its log tail, or was restored from an old directory, looks
+/// intact. Only the leader can detect the loss, so no implementation is safe if the other nodes can elect a leader that
+/// lacks the entries.
 /// </remarks>
 internal sealed class FaultBudget(SimRoster roster) : WorldObserver
 {
@@ -20,7 +22,7 @@ internal sealed class FaultBudget(SimRoster roster) : WorldObserver
     private EntryId _committed;
     private Term _term;
 
-    /// <summary>How many voters, and those that are to become voters, may be damaged.</summary>
+    /// <summary>The maximum number of damaged nodes among the voters and the learners that await promotion.</summary>
     public int DamagedMax => (roster.Committed.Voters.Length - 1) / 2;
 
     /// <summary>The last entry that any node knows to be committed.</summary>

@@ -46,7 +46,8 @@ internal sealed class FaultDriver
     public bool IsOver { get; private set; }
 
     /// <summary>
-    /// Whether more data was destroyed than the cluster tolerates. It may then halt, if it reports the reason.
+    /// Whether more data was destroyed than the cluster tolerates. The cluster may then halt, provided that it reports
+    /// the reason.
     /// </summary>
     public bool HasLost => _losses.HasTriggered;
 
@@ -92,7 +93,8 @@ internal sealed class FaultDriver
         _memberFaults.IsQuiet && _faultBudget.MayLoseData(node, _nodes) && !_meetings.NeedsToBegin(node);
 
     /// <summary>
-    /// Whether the node's process may be stopped now. A restart would turn latent disk damage into data loss.
+    /// Whether the node's process may be stopped now. If its disk has undetected damage, a restart would turn that into
+    /// data loss, so it may stop only while the cluster can tolerate the loss.
     /// </summary>
     public bool MayEnd(SimNode node) => !node.HasLatentDamage || MayLoseData(node);
 
@@ -164,8 +166,8 @@ internal sealed class FaultDriver
     }
 
     /// <summary>
-    /// Either heals or fully isolates a learner that awaits promotion. A partly working one could be promoted, and
-    /// would then count toward the quorum.
+    /// Either heals or fully isolates a learner that awaits promotion. If the learner were left partly working, it
+    /// could be promoted, and the quorum would then include a faulty voter.
     /// </summary>
     private void HealOrCutOff(SimNode node, List<int> quorum, RandomSequence rng)
     {
@@ -264,7 +266,8 @@ internal sealed class FaultDriver
         var losesNewest = DiskFaults.IsTailLostUnseen(fault.Kind) || fault.Kind is FaultKind.StaleWrite;
         if (losesNewest && _memberFaults.HasChanged)
         {
-            return; // An undetectably lost tail might contain a membership change.
+            // Skip the fault: it can drop the log's tail undetectably, and the tail might hold a membership change.
+            return;
         }
 
         if (fault.Kind is >= FaultKind.BitRot and <= FaultKind.StaleWrite && !MayLoseData(_nodes[fault.Nodes[0] - 1]))

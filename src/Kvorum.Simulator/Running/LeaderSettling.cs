@@ -2,11 +2,12 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>V6: in a healed cluster, leadership comes to rest on a voter of the highest priority.</summary>
+/// <summary>V6: in a healed cluster, leadership settles on a voter of the highest leader priority.</summary>
 internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimRoster roster, long begunAt)
 {
     /// <summary>
-    /// The elections allowed: one per step up in priority, plus transfers for lower latency before and after.
+    /// The maximum number of elections while leadership settles: one for each move to a higher priority, plus transfers
+    /// to a member with lower latency before and after those moves.
     /// </summary>
     private const int ElectionsMax = 5;
 
@@ -16,8 +17,8 @@ internal sealed class LeaderSettling(SimSettings settings, SimNode[] nodes, SimR
     private int _elections;
 
     /// <summary>
-    /// When leadership must have settled. A member that flapped waits up to 600 election timeouts, on a clock that may
-    /// be slow.
+    /// The virtual time by which leadership must have settled. It is generous because a member that has flapped is
+    /// passed over for up to 600 election timeouts, measured on a clock that may run slow.
     /// </summary>
     public long Deadline => begunAt + (2_000 * _timeout);
 

@@ -4,8 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Tracks leases and their keys from the log, and checks responses against them. Ending a lease deletes exactly its
-/// keys (K4), and a lease does not expire within one TTL of its last acknowledged renewal (L1).
+/// Tracks leases and their keys from the log, and checks responses against them. Expiring or revoking a lease deletes
+/// exactly its keys (K4), and a lease does not expire within one TTL of its last acknowledged renewal (L1).
 /// </summary>
 internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
 {
@@ -17,15 +17,16 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     private readonly List<Operation> _ends = [];
     private int _alive;
 
-    /// <summary>Whether all leases have ended.</summary>
+    /// <summary>Whether no granted lease is still alive.</summary>
     public bool IsEmpty => _alive == 0;
 
-    /// <summary>The longest time to live of all that were granted, in microseconds.</summary>
+    /// <summary>The longest TTL of any lease granted so far, in microseconds.</summary>
     public long LongestLife { get; private set; }
 
     /// <summary>
-    /// The key deletions caused by ended leases, as operations of client 0. Each is timed at its first application on
-    /// any node: no client can see it earlier, and every later request must see it.
+    /// The key deletions caused by expired or revoked leases, as history operations of client 0. Each is invoked and
+    /// returns at the moment when the first node applies it: no client can see it earlier, and every later request must
+    /// see it.
     /// </summary>
     public IReadOnlyList<Operation> Ends => _ends;
 
@@ -131,7 +132,7 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
             LongestLife = Math.Max(LongestLife, grant.TtlSeconds * Second);
         }
 
-        return null; // A known id means a duplicate of the grant.
+        return null; // If the id is already known, the command is a duplicate of the grant and is ignored.
     }
 
     private (string, string)? BeginOwn(Put put, in WrittenValue written, long now)
@@ -152,8 +153,8 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     {
         if (!_leases.TryGetValue(id, out var lease) || lease.EndedAt > 0)
         {
-            // Usually a duplicate of the command that ended the lease. Any write by it would show up as another
-            // client's.
+            // The lease is already gone, so this is usually a duplicate of the command that removed it. No deletes are
+            // recorded for it, so any key that it did delete would look like another client's change.
             return lease is { IsLeft: true } ? ("K4", $"{lease} outlived the key that it was made for.") : null;
         }
 
@@ -196,9 +197,9 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     }
 
     /// <summary>
-    /// Returns how much earlier clock jumps may make a lease expire. A node ignores a jump of its monotonic clock,
-    /// unless repeated pauses preceded it: it then counts as one more pause, of at most twice the longest. See
-    /// <see cref="Node.TickClock.Elapsed"/>.
+    /// Returns how much earlier than its TTL a lease may expire because of clock jumps. A node normally ignores a jump
+    /// of its monotonic clock. After repeated pauses, however, it takes the jump for another pause and counts it as
+    /// elapsed time, up to twice the longest earlier pause. See <see cref="Node.TickClock.Elapsed"/>.
     /// </summary>
     private long JumpsInStarvation(Lease lease)
     {

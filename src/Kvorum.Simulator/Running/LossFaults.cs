@@ -18,7 +18,10 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         for (var i = 0; i < fault.Nodes.Count; i++)
         {
             var node = nodes[fault.Nodes[i] - 1];
-            node.IsDamaged = true; // Also mark nodes that are hit later, as they already react to the loss.
+
+            // Mark the node as damaged now even if its own data is destroyed later, because it already reacts to the
+            // other nodes' loss.
+            node.IsDamaged = true;
             if (step == 0)
             {
                 Destroy(node, fault);
@@ -49,7 +52,8 @@ internal sealed class LossFaults(SimWorld world, SimNode[] nodes, IReadOnlyList<
         node.Crash(CrashKeeps.Everything);
         foreach (var observer in observers)
         {
-            observer.Lost(node.NodeSlot, fault); // The node acknowledged writes until now.
+            // Notify the observers only now, because the node has been acknowledging writes up to this point.
+            observer.Lost(node.NodeSlot, fault);
         }
 
         world.Injected.Add("disk.damaged");

@@ -57,7 +57,8 @@ internal sealed class MemberFaults(
                 return;
         }
 
-        // An undetectably lost log tail might contain the change, and no node could then know who may vote.
+        // Skip the change if any node may have lost its log tail undetectably. The lost tail might contain the change,
+        // and no node could then know who may vote.
         if (nodes.Any(node => node.IsTailInDoubt))
         {
             Skip();
@@ -159,7 +160,7 @@ internal sealed class MemberFaults(
     {
         if (fault.Amount % 7 == 0 && nodes.FirstOrDefault(roster.WasRemoved) is { } gone)
         {
-            // Ids cannot be reused, so this request must be refused.
+            // Try to add a removed member again. Ids cannot be reused, so the cluster must refuse.
             var again = new MemberChange(MemberChangeKind.Add, (ulong)gone.NodeSlot, AddressOf(gone));
             _operators.Change(asked, again, "used.again", response =>
                 coverage.ReachIf(response is OperatorOutcome.Refused, "members.used.id.refused"));
@@ -249,7 +250,8 @@ internal sealed class MemberFaults(
     {
         if (roster.IsMember(member))
         {
-            // With two voters, moving first would leave no quorum to commit the new address.
+            // Move before updating the membership only with three or more voters. With fewer, no quorum would be left
+            // to commit the new address.
             _moves.Plan(member, isMovedFirst: fault.Amount % 2 == 0 && roster.Committed.Voters.Length > 2);
         }
     }
@@ -274,7 +276,8 @@ internal sealed class MemberFaults(
     }
 
     /// <summary>
-    /// Keeps a node whose addition was refused for a later attempt. Its directory has never belonged to a member.
+    /// If the cluster refused to add a node, keeps the node for a later attempt. It can be reused because its data
+    /// directory has never belonged to a member.
     /// </summary>
     private void Spare(SimNode node, OperatorOutcome response)
     {

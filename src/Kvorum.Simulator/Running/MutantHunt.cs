@@ -17,7 +17,7 @@ public static class MutantHunt
 {
     /// <summary>Runs seeds in order from <paramref name="first"/> until one fails or the budget is spent.</summary>
     /// <param name="mutant">The number of the bug that the caller has activated. It is only recorded.</param>
-    /// <param name="threads">How many seeds run at a time; the verdict does not depend on it.</param>
+    /// <param name="threads">The number of seeds to run in parallel. The result does not depend on it.</param>
     /// <param name="cancel">Stops the search, which then returns its result so far.</param>
     public static MutantVerdict Hunt(int mutant, ulong first, int budget, int threads, CancellationToken cancel)
     {

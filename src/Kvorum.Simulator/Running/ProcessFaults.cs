@@ -102,7 +102,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
     {
         if (fault.Amount >= 1_000)
         {
-            End(node, fault.Duration, keeps: null); // It falls behind, so the kill may hit a snapshot transfer.
+            // Stop the node first so that it falls behind. The kill may then interrupt a snapshot transfer.
+            End(node, fault.Duration, keeps: null);
         }
 
         node.DownAfterCrash = 0;
@@ -119,7 +120,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         node.PausedUntil = Math.Max(node.PausedUntil, world.Now + fault.Duration);
         if (fault.Amount % 2 == 0)
         {
-            // Freeze the node's clock too. This event runs before the events that wait for the pause to end.
+            // Make the node's clock stand still during the pause, by winding it back when the pause ends. This happens
+            // before any event that was waiting for the node to resume.
             driver.After(fault.Duration, () => node.Clock.StoodStillSince(began));
         }
     }
@@ -151,7 +153,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             if (node.HasLatentDamage)
             {
-                return; // Latent disk damage would surface just as all nodes lose their volatile state.
+                // Skip the power loss: undetected disk damage would show just as all nodes lose their volatile state.
+                return;
             }
         }
 

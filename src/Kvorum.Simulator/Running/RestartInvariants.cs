@@ -12,15 +12,16 @@ internal sealed class RestartInvariants(SimRoster roster, CoverageCounters cover
     public SimNode[] Nodes { get; set; } = [];
 
     /// <summary>
-    /// Records the index that a restarted node must reach before it serves. Two cases are exempt: a blank node, which
-    /// the server treats as outdated, and an undetectable loss (a restored directory or a lost log tail).
+    /// Records the index that a restarted node must reach before it serves reads. Two kinds of node are exempt: one
+    /// with an empty log, which the server treats as outdated, and one that lost data undetectably (through a restored
+    /// directory or a lost log tail).
     /// </summary>
     public override void Started(int node, RaftNode raft, KvMachine machine, RecoveredState recovered)
     {
         var loss = Nodes[node - 1].UndetectedLoss;
         var hasLostData = raft.LastEntry.Term == Term.Zero || loss is not null;
 
-        // A lost or misdirected write may show at any later start.
+        // Keep the exemption after a lost or misdirected write, whose effect may appear at any later start.
         Nodes[node - 1].UndetectedLoss = loss is FaultKind.LostWrite or FaultKind.MisdirectedWrite ? loss : null;
         _applied[node] = hasLostData ? LogIndex.Zero : _applied[node];
         _mustReach[node] = _applied[node];

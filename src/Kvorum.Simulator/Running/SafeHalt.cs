@@ -3,12 +3,12 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks the cluster after a loss beyond its tolerance. It must either continue with an intact majority, or halt and
-/// report the reason.
+/// Checks a cluster that has lost more data than it tolerates. The cluster must either continue with an intact
+/// majority, or halt and report the reason.
 /// </summary>
 internal static class SafeHalt
 {
-    /// <summary>What a node does after the loss.</summary>
+    /// <summary>The condition of a node after the data loss.</summary>
     private enum NodeCondition
     {
         /// <summary>The node runs and may vote, because it has detected no loss.</summary>
@@ -25,8 +25,9 @@ internal static class SafeHalt
     }
 
     /// <summary>
-    /// Whether a majority can still vote, according to the membership in the newest of their logs. The cluster must
-    /// then keep serving, with all invariants in force. A joint membership needs a majority of both voter sets.
+    /// Whether the nodes that may still vote form a majority of the membership in the most up-to-date of their logs. If
+    /// so, the cluster must keep serving, with all invariants in force. A joint membership needs a majority of both
+    /// voter sets.
     /// </summary>
     public static bool HasIntactMajority(IReadOnlyList<SimNode> nodes)
     {

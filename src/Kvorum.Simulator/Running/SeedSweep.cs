@@ -2,7 +2,7 @@ namespace Kvorum.Simulator;
 
 /// <summary>The options for running a range of seeds.</summary>
 /// <param name="First">The first of the consecutive seeds.</param>
-/// <param name="Count">How many seeds at most; 1 or more.</param>
+/// <param name="Count">The maximum number of seeds to run; at least 1.</param>
 /// <param name="Workers">The number of threads, from 1 to 64. Each runs one seed at a time.</param>
 /// <param name="RunsPerSeed">How often each seed runs. All runs of a seed must give the same trace hash.</param>
 /// <param name="FailuresMax">The number of failing seeds after which the sweep stops.</param>

@@ -8,7 +8,7 @@ namespace Kvorum.Simulator;
 /// <param name="run">Runs a plan up to a moment of virtual time.</param>
 /// <param name="isOver">Checked before each round of runs; true ends the search.</param>
 /// <param name="runsMax">The maximum number of runs.</param>
-/// <param name="workers">How many runs at a time.</param>
+/// <param name="workers">The number of plans to run in parallel.</param>
 /// <param name="failure">The original failure. A candidate must violate the same invariant.</param>
 internal sealed class ShrinkSearch(
     Func<SimPlan, long, SimResult> run, Func<bool> isOver, int runsMax, int workers, SimResult failure)

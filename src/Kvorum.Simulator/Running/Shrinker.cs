@@ -10,7 +10,7 @@ namespace Kvorum.Simulator;
 /// <param name="run">Runs a plan up to a moment of virtual time, on any thread.</param>
 /// <param name="isOver">Checked between runs; true ends the search with the smallest plan so far.</param>
 /// <param name="runsMax">The maximum number of runs.</param>
-/// <param name="workers">How many runs at a time.</param>
+/// <param name="workers">The number of plans to run in parallel.</param>
 public sealed class Shrinker(
     Func<SimPlan, long, SimResult> run, Func<bool> isOver, int runsMax = 20_000, int workers = 1)
 {
@@ -26,7 +26,8 @@ public sealed class Shrinker(
     private const long PhaseMin = 1_000_000;
 
     /// <summary>
-    /// The number of seeds tried for a large removal, because a timing-dependent failure may then need another seed.
+    /// The number of seeds to try when removing a large part of the plan. The removal shifts the timing, so a
+    /// timing-dependent failure may then appear only with another seed.
     /// </summary>
     private const int SeedsPerCut = 4;
 
@@ -37,7 +38,8 @@ public sealed class Shrinker(
     private const int IdleRoundsMax = 40;
 
     /// <summary>
-    /// The limit on random-subset rounds without progress before delta debugging, which is slow on large plans.
+    /// The first random-subset search ends after this many rounds without progress. It runs before delta debugging,
+    /// which is slow on large plans.
     /// </summary>
     private const int RoughRoundsMax = 6;
 
@@ -234,7 +236,10 @@ public sealed class Shrinker(
 
             var taken = _search.First(candidates);
             isSmaller |= taken >= 0;
-            from += (taken < 0 ? candidates.Count : taken) * chunk; // Later items fill the removed gap.
+
+            // Continue after the chunks that had to stay. If a chunk was removed, later items have moved into its
+            // position.
+            from += (taken < 0 ? candidates.Count : taken) * chunk;
         }
 
         return isSmaller;

@@ -4,7 +4,8 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Enables authentication and changes permissions, or else quotas, through random nodes, without waiting for results.
+/// A simulated administrator who either enables authentication and changes permissions, or (with <c>changesQuotas</c>)
+/// changes quotas. Requests go to random nodes, and their results are ignored.
 /// </summary>
 internal sealed class SimAdministrator(SimWorld world, SimPlan plan, SimNode[] nodes, bool changesQuotas = false)
 {

@@ -13,7 +13,10 @@ internal sealed class SimClient
     /// <summary>The shipped client's default timeout.</summary>
     private const long LongTimeoutMin = 10_000_000;
 
-    /// <summary>The link delay from which one attempt can outlast its share of a short timeout.</summary>
+    /// <summary>
+    /// The link delay, in microseconds, from which operations that must succeed get the long timeout. With the short
+    /// one, a single attempt could take longer than its share of the timeout.
+    /// </summary>
     private const int DistantDelayMin = 20_000;
 
     /// <summary>The maximum number of queued operations. Further ones are dropped without being sent.</summary>
@@ -127,8 +130,8 @@ internal sealed class SimClient
         : Math.Max(_settings.RequestTimeout, MayTakeLong ? LongTimeoutMin : TimeoutMin);
 
     /// <summary>
-    /// Whether a healthy cluster may respond slowly, because links are slow or because a write above the quota waits
-    /// for NOSPACE, which is raised only after an election timeout.
+    /// Whether even a healthy cluster may respond slowly. That happens if links are slow, or if a write that exceeds
+    /// the storage quota has to wait for the NOSPACE alarm, which is raised only after an election timeout.
     /// </summary>
     private bool MayTakeLong => _settings.DelayMin >= DistantDelayMin || _settings.QuotaBytes > 0;
 
@@ -268,7 +271,8 @@ internal sealed class SimClient
             return;
         }
 
-        // A renewal that is acknowledged before it is applied has no revision of its own.
+        // Record no revision for a lease query, or for a renewal without a session. Such a renewal may be acknowledged
+        // before it is applied, and then has no revision of its own.
         if (response.Command is not { } result || (result.Status is CommandStatus.Ok
             && operation is { HasSession: false, Steps: [{ Kind: StepKind.KeepAlive }] }))
         {
@@ -295,7 +299,8 @@ internal sealed class SimClient
             case CommandStatus.SpaceExceeded when _settings.QuotaBytes > 0:
             case CommandStatus.PermissionDenied or CommandStatus.UserEmpty when HasIdentity:
 
-            // Below cluster version 3 a node omits the user from a command, so two attempts may differ.
+            // Below cluster version 3 a node omits the user from a command. Two attempts with the same sequence number
+            // may therefore differ, which the server reports as SequenceReused.
             case CommandStatus.SequenceReused
                 when HasIdentity && (failover.MayBeApplied || !ClientCommands.IsWrite(operation)):
                 var outcome = failover.MayBeApplied ? OperationOutcome.Unknown : OperationOutcome.NoEffect;
@@ -341,7 +346,8 @@ internal sealed class SimClient
         _current = null;
         if (outcome is not OperationOutcome.Done && _keepsSession && _sequence == 1)
         {
-            _sequence = 0; // The session may not have been opened, so start a new one.
+            // The session's first command did not complete, so the session may not exist. Start a new one.
+            _sequence = 0;
         }
 
         var ended = new Operation(

@@ -56,7 +56,8 @@ internal sealed partial class SimRun
 
         AddSpaceRules();
 
-        // Skip the expiry deadlines if disks may fill up, because a leader without space cannot propose expiries.
+        // Do not check lease expiry deadlines if a disk may fill up, because a leader without space cannot propose
+        // expiries.
         if (Asks(plan, kind => kind is StepKind.Grant)
             && plan.Faults.All(fault => fault.Kind is not (FaultKind.DiskFull or FaultKind.NoSpace)))
         {
@@ -138,8 +139,8 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Heals all other faults after a loss beyond tolerance. The cluster must then either continue normally with an
-    /// intact majority, or halt and report the reason, even after all nodes restart.
+    /// Heals all other faults after more data was lost than the cluster tolerates. The cluster must then either
+    /// continue normally with an intact majority, or halt and report the reason, even after all nodes restart.
     /// </summary>
     private void AfterLoss()
     {
@@ -268,7 +269,8 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Checks that leadership settles (V6). The slow member is slowed again, so that latency and priority may conflict.
+    /// Checks that leadership settles on a voter of the highest priority (V6). A member with slow links or a slow
+    /// process is slowed again meanwhile, so that latency and priority may favour different leaders.
     /// </summary>
     private void SettleLeader()
     {
@@ -316,7 +318,8 @@ internal sealed partial class SimRun
     }
 
     /// <summary>
-    /// Checks that each member serves linearizable reads (V4). Normal clients fail over, which would hide a failure.
+    /// Checks that each member serves linearizable reads (V4), by reading from one member at a time. Normal clients
+    /// fail over to another member, which would hide a member that cannot serve reads.
     /// </summary>
     private void ReadOnEveryMember()
     {
@@ -354,7 +357,8 @@ internal sealed partial class SimRun
             return;
         }
 
-        // The restart has reset the lease timers, and clocks may be slow.
+        // Wait up to four times the longest TTL, because the restart has reset the lease timers and clocks may run
+        // slow.
         RunUntil(_world.Now + (4 * _leases.LongestLife) + SettleTime, () => _leases.IsEmpty && AreReplicasEqual());
         if (!_leases.IsEmpty)
         {
@@ -532,7 +536,10 @@ internal sealed partial class SimRun
         }
     }
 
-    /// <summary>Plans a read of every key, so that the history checkers see the final state.</summary>
+    /// <summary>
+    /// Plans a read of every key, so that the history checkers see the final state. All reads are due at once, and a
+    /// client drops those that do not fit its queue, so with many keys the last ones are not read.
+    /// </summary>
     private void ReadEverything()
     {
         var keys = new SortedSet<string>(StringComparer.Ordinal);

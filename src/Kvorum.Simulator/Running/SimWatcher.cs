@@ -80,7 +80,7 @@ internal sealed class SimWatcher
     }
 
     /// <summary>
-    /// Stops slow reading and the breaking of new connections, which could keep the watcher from catching up.
+    /// Lets the watcher catch up: from now on it reads without long pauses, and its new connections do not break.
     /// </summary>
     public void CalmDown() => _isCalm = true;
 
@@ -175,7 +175,8 @@ internal sealed class SimWatcher
             return;
         }
 
-        _lastDeliveryAt = Math.Max(_lastDeliveryAt + 1, _world.Now + delay); // A stream delivers in order.
+        // Deliver after the previous response, because a stream keeps its order.
+        _lastDeliveryAt = Math.Max(_lastDeliveryAt + 1, _world.Now + delay);
         var made = watcher.MadeAtRevision;
         _world.At(_lastDeliveryAt, () => OnResponse(connection, made, events, before, progress));
     }

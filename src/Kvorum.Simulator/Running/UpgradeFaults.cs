@@ -2,7 +2,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.Simulator;
 
-/// <summary>Operators who upgrade nodes, roll them back and finalize, without coordinating.</summary>
+/// <summary>
+/// Simulates operators who upgrade nodes, roll them back and finalize the upgrade, without coordinating with each
+/// other.
+/// </summary>
 internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver driver)
 {
     public void Inject(Fault fault)

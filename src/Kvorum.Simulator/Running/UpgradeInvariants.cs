@@ -4,8 +4,11 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// U1: data of a new cluster version reaches a member only after its directory is fenced. U2: a cluster that started
-/// with an old build is fenced only at an operator's request. U3: a finalization that has begun completes.
+/// Checks rolling upgrades. A member is "fenced" once its data directory is marked so that old builds refuse to open
+/// it.
+/// U1: data of a new cluster version reaches a member only after it is fenced.
+/// U2: a cluster that started with an old build is fenced only at an operator's request.
+/// U3: a finalization that has begun completes.
 /// </summary>
 internal sealed class UpgradeInvariants(SimSettings settings, SimRoster roster, CoverageCounters coverage)
     : WorldObserver
@@ -71,8 +74,9 @@ internal sealed class UpgradeInvariants(SimSettings settings, SimRoster roster, 
     }
 
     /// <summary>
-    /// Checks that the initial voters are fenced when the leader raises the version. Later members are exempt, because
-    /// one may be added between the leader's decision and its entry.
+    /// Checks that, when the leader raises the cluster version, every initial voter is fenced (old builds refuse to
+    /// open its directory). Members that joined later are exempt, because one may be added after the leader has decided
+    /// to raise the version but before it appends the entry.
     /// </summary>
     private void CheckProposal(Membership membership)
     {

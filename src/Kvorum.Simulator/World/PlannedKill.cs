@@ -1,14 +1,15 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A kill just before a sync, which leaves names or bytes visible but not durable, and a power loss during the next
-/// recovery. Syncs are counted from the next sync of <paramref name="directory"/>, where names change.
+/// A planned fault in two steps. First the process is killed just before a sync, which leaves file names or bytes
+/// visible but not durable. Then the power fails while the next process recovers. Syncs are counted from the next sync
+/// of <paramref name="directory"/>, which follows a change of the file names in it.
 /// </summary>
 internal sealed class PlannedKill(string directory, int syncsBefore, int recoveryOperations)
 {
     private int _syncs;
 
-    /// <summary>The power fails at this disk operation of the next process.</summary>
+    /// <summary>The number of the restarted process's disk operation at which the power fails.</summary>
     public int RecoveryOperations => recoveryOperations;
 
     public bool HasTriggered => _syncs > syncsBefore;

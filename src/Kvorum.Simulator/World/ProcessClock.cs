@@ -1,6 +1,9 @@
 namespace Kvorum.Simulator;
 
-/// <summary>The machine's clock, with one-shot timers that pause and end with a process.</summary>
+/// <summary>
+/// A process's view of its node's clock. Its one-shot timers are delayed while the process is paused, and never fire
+/// after it has exited.
+/// </summary>
 internal sealed class ProcessClock(SimProcess process) : TimeProvider
 {
     private readonly SimClock _clock = process.Node.Clock;

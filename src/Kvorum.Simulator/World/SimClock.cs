@@ -25,7 +25,10 @@ internal sealed class SimClock(SimWorld world) : TimeProvider
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         throw new NotSupportedException("A timer belongs to a process: use its ProcessClock.");
 
-    /// <summary>Sets the speed to (1,000,000 + <paramref name="drift"/>) / 1,000,000 of the world's.</summary>
+    /// <summary>
+    /// Makes the clock run faster than virtual time by <paramref name="drift"/> parts per million, or slower if that is
+    /// negative.
+    /// </summary>
     public void Drift(int drift)
     {
         Rebase();
@@ -43,7 +46,7 @@ internal sealed class SimClock(SimWorld world) : TimeProvider
     public void JumpWall(long microseconds) => _wallOffset += microseconds;
 
     /// <summary>
-    /// Takes back the time elapsed since <paramref name="worldTime"/>, as if the clock had been frozen.
+    /// Winds the clock back as if it had been frozen since the virtual time <paramref name="worldTime"/>.
     /// </summary>
     public void StoodStillSince(long worldTime)
     {
@@ -51,7 +54,7 @@ internal sealed class SimClock(SimWorld world) : TimeProvider
         _localBase -= (world.Now - worldTime) * _rate / Million;
     }
 
-    /// <summary>The world's time when this clock will show <paramref name="local"/>.</summary>
+    /// <summary>Returns the global virtual time at which this clock will show <paramref name="local"/>.</summary>
     public long WorldTimeOf(long local)
     {
         var left = local - _localBase;

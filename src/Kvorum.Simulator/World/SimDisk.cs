@@ -104,7 +104,8 @@ internal sealed class SimDisk(SimWorld world, int place)
         {
             CrashKeeps.Nothing => 0,
             CrashKeeps.Everything => _pendingNames.Count,
-            _ => Rng.Below(_pendingNames.Count + 1), // Journaling keeps directory changes in order.
+            // A prefix of the directory changes survives, because a journaling file system keeps them in order.
+            _ => Rng.Below(_pendingNames.Count + 1),
         };
         for (var i = 0; i < kept; i++)
         {
