@@ -46,7 +46,10 @@ internal sealed record Fault
         },
         Amount);
 
-    /// <summary>Whether this is the fault that another node knows by the same id.</summary>
+    /// <summary>
+    /// Whether both records describe the same fault. It compares only the id and the start time, because other nodes'
+    /// copies may differ in other fields.
+    /// </summary>
     public bool IsSame(Fault other) => Id == other.Id && Started == other.Started;
 
     /// <summary>
@@ -75,8 +78,9 @@ internal sealed record Fault
     }
 
     /// <summary>
-    /// Whether the given node records this fault. Involved nodes do. All nodes record an isolation, pause or kill,
-    /// because its target may be unable to: a killed process loses its recording.
+    /// Whether the given node adds this fault to its recording. That is true for the nodes involved. An isolation,
+    /// pause or kill is recorded by all nodes, because its target may be unable to: a killed process loses its
+    /// recording.
     /// </summary>
     public bool Concerns(string node) => Nodes.Contains(node) || From.Contains(node) || To.Contains(node)
         || GroupOf(node) >= 0 || Kind == FaultKind.Isolate || Kind.NeedsOwner;

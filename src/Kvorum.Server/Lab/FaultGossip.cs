@@ -25,7 +25,9 @@ internal sealed class FaultGossip : IDisposable
     private readonly ITimer _resendTimer;
     private readonly Lock _lock = new();
 
-    /// <summary>The nodes that missed an update, each with the minimum version that it needs.</summary>
+    /// <summary>
+    /// The nodes that missed an update, each with the version of the fault list that it must receive.
+    /// </summary>
     private readonly Dictionary<string, int> _missed = new(StringComparer.Ordinal);
 
     private readonly Dictionary<string, string> _urls = new(StringComparer.Ordinal);
@@ -39,7 +41,7 @@ internal sealed class FaultGossip : IDisposable
         _lab = lab;
         _http = http;
         _logger = logger;
-        Miss(lab.Others); // Contact all nodes, to learn of existing faults.
+        Miss(lab.Others); // Mark all nodes as outdated, so that the first exchange fetches the existing faults.
         _resendTimer = time.CreateTimer(
             state => _ = lab.Jobs.RunOnceAsync(Job.LabSync, ResendAsync),
             null, TimeSpan.Zero, LabLimits.ResendInterval);
@@ -62,8 +64,8 @@ internal sealed class FaultGossip : IDisposable
     }
 
     /// <summary>
-    /// Whether the node has responded at this URL. The membership alone is no proof, because it may contain any
-    /// address.
+    /// Whether the node has given a valid lab response at this URL. A URL in the membership is not trusted without
+    /// that, because it can be any address.
     /// </summary>
     public bool IsProven(string name, string url)
     {

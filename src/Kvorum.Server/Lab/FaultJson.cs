@@ -38,7 +38,7 @@ internal static class FaultJson
         ];
     }
 
-    /// <summary>A list of strings, or nothing where the property is missing or null.</summary>
+    /// <summary>Reads a property as a list of node names; empty if the property is missing or null.</summary>
     public static IReadOnlyList<string> NamesOf(JsonElement element, string property)
     {
         if (!element.TryGetProperty(property, out var list) || list.ValueKind is JsonValueKind.Null)

@@ -73,7 +73,7 @@ internal sealed record FaultKind(string Name, FaultTarget Target, string Text, F
         "clock", FaultTarget.Nodes, "runs the election clock of {0} {1} times as fast",
         new("a factor from 0.05 to 3", 0.05, 3));
 
-    /// <summary>Raft stops, HTTP stays up.</summary>
+    /// <summary>Stops the node's Raft, while its HTTP server stays up.</summary>
     public static readonly FaultKind Stop = new("stop", FaultTarget.Nodes, "stops {0}");
 
     /// <summary>

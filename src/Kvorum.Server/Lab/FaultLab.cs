@@ -161,8 +161,8 @@ internal sealed class FaultLab : IDisposable
     }
 
     /// <summary>
-    /// Expires this node's election timer. Returns false, and describes the role, if the node is the leader or is
-    /// stopped.
+    /// Starts an election by expiring this node's election timer. If the node is the leader or is stopped, it returns
+    /// false, and <paramref name="role"/> says which.
     /// </summary>
     public bool Campaign(bool skipsPreVote, out string role)
     {
@@ -177,7 +177,7 @@ internal sealed class FaultLab : IDisposable
         return true;
     }
 
-    /// <summary>Whether another node's rejection should be logged, which suppresses repeats.</summary>
+    /// <summary>Whether to log another node's rejection. False for a recent repeat of the same reason.</summary>
     public bool IsWorthLogging(string reason) => _refusals.IsWorthLogging(reason);
 
     /// <summary>Returns the combined effect of the active faults on messages to and from a peer.</summary>
@@ -255,7 +255,10 @@ internal sealed class FaultLab : IDisposable
         }
     }
 
-    /// <summary>Restarts killed nodes, except those that respond and so were already restarted.</summary>
+    /// <summary>
+    /// Restarts the nodes that the ended faults killed. A node that responds has already been restarted, and is
+    /// skipped.
+    /// </summary>
     private void UndoKills(IEnumerable<Fault> ended, NodeView[] others)
     {
         var dead = others.Where(node => !node.IsUp).Select(node => node.Name).ToArray();

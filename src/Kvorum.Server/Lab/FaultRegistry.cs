@@ -161,7 +161,7 @@ internal sealed class FaultRegistry : IDisposable
 
         lock (_lock)
         {
-            SetExpiry(); // A timer may fire a little early.
+            SetExpiry(); // Set the timer again even if nothing expired, because it may fire a little early.
         }
     }
 

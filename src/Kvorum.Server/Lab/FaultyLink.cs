@@ -35,7 +35,7 @@ internal sealed class FaultyLink : IDisposable
             static link => ((FaultyLink)link!).SendDue(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Messages lost since the last call.</summary>
+    /// <summary>Returns the number of messages dropped since the last call.</summary>
     public int TakeLost() => Interlocked.Exchange(ref _lost, 0);
 
     /// <summary>Applies a new rule, also to queued messages. If the link is now cut, they are dropped.</summary>
@@ -157,7 +157,10 @@ internal sealed class FaultyLink : IDisposable
         }
     }
 
-    /// <summary>When a queued message is due under the current rule, so ending a delay releases its messages.</summary>
+    /// <summary>
+    /// Returns when a queued message is due. It uses the current rule, so ending a delay fault releases the queued
+    /// messages at once.
+    /// </summary>
     private long DueAt(long leftAt) => _rule.IsAtOnce
         ? 0
         : leftAt + (long)(_rule.Delay.TotalSeconds * _time.TimestampFrequency);

@@ -15,7 +15,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
 
     public bool ReportsConnections => transport.ReportsConnections;
 
-    /// <summary>Applies the faults as they are now.</summary>
+    /// <summary>Applies the currently active faults to the link to each peer.</summary>
     public void ApplyFaults()
     {
         foreach (var (node, peer) in _peers)
@@ -24,7 +24,9 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
         }
     }
 
-    /// <summary>Messages lost since the last call: to a peer, and from it.</summary>
+    /// <summary>
+    /// Returns the number of messages dropped since the last call, for each peer and in each direction.
+    /// </summary>
     public IEnumerable<(ulong Peer, int To, int From)> TakeLost()
     {
         foreach (var (node, peer) in _peers)
@@ -41,7 +43,7 @@ internal sealed class FaultyTransport(ITransport transport, FaultLab lab, TimePr
         var (to, from) = lab.RulesOf(peer);
         if (!to.IsCut && !from.IsCut)
         {
-            transport.Reset(peer); // A cut link needs no reset: the lab caused the silence, and buffers nothing.
+            transport.Reset(peer); // A cut link is not reset: its real connection is healthy, and has nothing buffered.
         }
     }
 

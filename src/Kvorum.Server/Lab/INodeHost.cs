@@ -2,7 +2,9 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Lab;
 
-/// <summary>What a lab needs to stop a node and start it again from its directory.</summary>
+/// <summary>
+/// The operations with which the fault-injection lab stops a node and reopens it from its data directory.
+/// </summary>
 internal interface INodeHost
 {
     KvorumNode Node { get; }

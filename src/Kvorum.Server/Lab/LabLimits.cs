@@ -19,7 +19,7 @@ internal static class LabLimits
     public const int OwnerCharactersMax = 64;
 
     /// <summary>
-    /// The maximum number of rounds in healing. Each round may learn of more faults from other nodes.
+    /// The maximum number of rounds when ending all faults. Each round may learn of more faults from other nodes.
     /// </summary>
     public const int HealRoundsMax = 3;
 
@@ -41,7 +41,7 @@ internal static class LabLimits
     /// <summary>The interval for resending faults to a node that missed a change.</summary>
     public static readonly TimeSpan ResendInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>How long the owner of the processes may take to kill or pause one.</summary>
+    /// <summary>How long the program that started the nodes may take to kill or pause a node's process.</summary>
     public static readonly TimeSpan ProcessTime = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a request waits for this node to stop or start Raft.</summary>

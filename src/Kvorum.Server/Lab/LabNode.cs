@@ -60,7 +60,7 @@ internal sealed class LabNode : IDisposable
     public void Campaign(bool skipsPreVote) => _host.Node.Campaign(skipsPreVote);
 
     /// <summary>Returns control of the node to the server, which is shutting down.</summary>
-    /// <returns>Whether the node runs and must be closed.</returns>
+    /// <returns>Whether the node is running, so that the caller must close it.</returns>
     public async Task<bool> LeaveAsync()
     {
         _isClosed = true;

@@ -116,7 +116,9 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
     {
         Check(http, target);
         using var document = await BodyOfAsync(http).ConfigureAwait(false);
-        var spec = FaultSpec.ReadOn(lab.Name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
+
+        // The spec is parsed only to validate the body and read the requester's name.
+        var spec = FaultSpec.ReadOn(lab.Name, FaultKind.Stop, document?.RootElement, OwnerOf(http));
         RequireOwner("add");
         var taken = lab.Names;
         var name = Enumerable.Range(1, LabLimits.NodesMax).Select(number => $"n{number}")
@@ -266,7 +268,8 @@ internal sealed class LabRoutes(FaultLab lab, Origins origins, HttpClient member
 
     private async Task RecoverNodeAsync(HttpContext http, string name, string action, JsonDocument? document)
     {
-        var spec = FaultSpec.ReadOn(name, FaultKind.Stop, document?.RootElement, OwnerOf(http)); // Checks the body.
+        // The spec is parsed only to validate the body and read the requester's name.
+        var spec = FaultSpec.ReadOn(name, FaultKind.Stop, document?.RootElement, OwnerOf(http));
         if (action != "start")
         {
             RequireOwner(action);

@@ -15,7 +15,7 @@ internal sealed record LinkRule
     /// <summary>The bandwidth limit; null if there is none.</summary>
     public double? BytesPerSecond { get; private init; }
 
-    /// <summary>Faults that drop a number of messages each.</summary>
+    /// <summary>The active drop-next faults, each of which drops a fixed number of messages.</summary>
     public IReadOnlyList<Fault> DropNext { get; private init; } = [];
 
     /// <summary>Whether messages are sent without delay.</summary>

@@ -49,7 +49,8 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     public static MemoryPool<byte> ForStreams(MemoryPool<byte> pool) => (pool as SocketPool)?.Streams ?? pool;
 
     /// <summary>
-    /// Whether the large blocks rented for rows and responses are below their limit, which equals the stock's size.
+    /// Whether more large blocks may be rented for rows and responses. Their total is limited to the same amount as the
+    /// sockets' stock of large blocks.
     /// </summary>
     public static bool HasSpace(MemoryPool<byte> pool) => pool is StreamPool { HasSpace: true };
 
@@ -76,7 +77,9 @@ internal sealed class BlockPools : IMemoryPoolFactory<byte>
     {
         public StreamPool Streams { get; } = new(pools);
 
-        /// <summary>The size that is always available.</summary>
+        /// <summary>
+        /// The block size that can always be rented. A block is larger while the stock of large blocks lasts.
+        /// </summary>
         public override int MaxBufferSize => BlockBytes;
 
         public override IMemoryOwner<byte> Rent(int minBufferSize = -1)

@@ -9,17 +9,22 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Keeps Kestrel's client connections and buffers within the budget and the limit of open files, and the budget within
-/// the heap.
+/// Keeps Kestrel's client connections and their buffers within the memory budget and the open-file limit. It also
+/// resizes the budget to fit the heap.
 /// </summary>
 internal sealed class ConnectionBudget
 {
-    /// <summary>A temporary connection is asked to close after this time.</summary>
+    /// <summary>
+    /// A temporary connection, which is one accepted beyond capacity, is asked to close after this time.
+    /// </summary>
     private static readonly TimeSpan TemporaryTime = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan TemporaryTimeMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>The wait is short because a new connection may be a probe, which times out after a second.</summary>
+    /// <summary>
+    /// How long a new connection waits for MVCC history to be trimmed to free memory. It is short because the
+    /// connection may be a health probe, which times out after a second.
+    /// </summary>
     private static readonly TimeSpan HistoryWaitMax = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan ResizeInterval = TimeSpan.FromMilliseconds(50);
@@ -54,20 +59,29 @@ internal sealed class ConnectionBudget
 
     public IMemoryPoolFactory<byte> Pools => _pools;
 
-    /// <summary>What a socket reads ahead of the gate. With a small budget, each can have only one block.</summary>
+    /// <summary>
+    /// How many bytes a socket may buffer before its input passes the <see cref="ReadGate"/>. With a small budget, that
+    /// is only one block.
+    /// </summary>
     public int ReadAheadBytes =>
         _budget.BytesMax < (long)ServerLimits.ClientConnectionsMax * ServerLimits.SocketBufferBytes
             ? BlockPools.BlockBytes
             : ServerLimits.SocketBufferBytes;
 
-    /// <summary>The lasting connections, their limit, and the limit of open files if that is what sets it.</summary>
+    /// <summary>
+    /// The number of connections (excluding temporary ones), their limit, and the open-file limit if that determines
+    /// their limit.
+    /// </summary>
     public (int Count, int CountMax, int? OpenFilesMax) Occupancy => (
         _connections.LastingCount, _connections.LastingMax, _connections.IsReduced ? _descriptors.Limit : null);
 
-    /// <summary>What connections, streams and watchers hold of the memory that the state may need later.</summary>
+    /// <summary>
+    /// The memory that connections, streams and watchers hold beyond the base budget. It is borrowed from the stored
+    /// state, which may need it later.
+    /// </summary>
     public long LentBytes => Math.Max(0, _budget.BytesOf(Pool.Connections) - _budget.BytesMax);
 
-    /// <summary>The buffers of HTTP/2 streams.</summary>
+    /// <summary>The total size of the buffers that Kestrel holds for HTTP/2 streams.</summary>
     public long BufferedBytes => Volatile.Read(ref _bufferedBytes);
 
     /// <summary>Buffers of streams and sockets that no reservation covers, as when clients stall.</summary>
@@ -75,10 +89,16 @@ internal sealed class ConnectionBudget
         - WaitingBytes - _budget.BytesOf(MemoryUse.Small)
         - ((_budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses)) / 2));
 
-    /// <summary>Bodies that wait lose their reservation when data grows into it.</summary>
+    /// <summary>
+    /// The buffered bytes of waiting request bodies that count as reserved. They stop counting when stored data grows
+    /// into the free memory that covered them.
+    /// </summary>
     private long WaitingBytes => Math.Min(_budget.WaitingBodyBytes, Math.Max(_budget.FreeBytes, _budget.BytesMax));
 
-    /// <summary>A connection that waits at the gate has not stalled, so its block may use room in its pool.</summary>
+    /// <summary>
+    /// The read-ahead buffers of connections that wait at the read gate. Such connections have not stalled, so their
+    /// buffers may use the free part of the connection pool.
+    /// </summary>
     private long GatedBytes => Math.Clamp(
         _budget.LimitOf(Pool.Connections) - _budget.BytesOf(Pool.Connections), 0, (long)_gate.Waiters * ReadAheadBytes);
 
@@ -87,7 +107,8 @@ internal sealed class ConnectionBudget
 
     public void Configure(Http2Limits limits)
     {
-        // The budget must refuse watches first, because at this limit a client hangs instead of seeing an error.
+        // Set the stream limit high enough that the budget rejects watches first, because a client at the stream limit
+        // hangs instead of seeing an error.
         var heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         limits.MaxStreamsPerConnection =
             (int)Math.Clamp(heapBytes / MemoryCosts.StreamBytes, 100, GrpcLimits.StreamsPerConnectionMax);
@@ -97,7 +118,10 @@ internal sealed class ConnectionBudget
         limits.InitialConnectionWindowSize = (int)Math.Clamp(heapBytes, 1 << 20, 1 << 30);
     }
 
-    /// <summary>Checks the file descriptors in the accept loop. The pool fills first, except in a burst.</summary>
+    /// <summary>
+    /// Whether enough file descriptors are free to keep a socket that was just accepted. The connection pool normally
+    /// reaches its limit first, so this rejects only in a burst.
+    /// </summary>
     public bool AdmitsClient(SafeHandle socket) => Admits(socket, isPeer: false);
 
     public bool AdmitsPeer(SafeHandle socket) => Admits(socket, isPeer: true);
@@ -111,7 +135,8 @@ internal sealed class ConnectionBudget
             _hasTls = true;
         }
 
-        // The memory outside the heap holds the TLS library's buffers for the first connections only.
+        // Once connections exceed the base budget, charge the TLS library's native buffers too. The memory outside the
+        // heap has space only for those of the first connections.
         var tlsBytes = MemoryCosts.TlsBytes + (LentBytes > 0 ? MemoryCosts.TlsNativeBytes : 0);
         var pool = connection.Features.GetRequiredFeature<IMemoryPoolFeature>().MemoryPool;
         var socket = connection.Features.GetRequiredFeature<IConnectionSocketFeature>().Socket;
@@ -137,7 +162,10 @@ internal sealed class ConnectionBudget
         }
     };
 
-    /// <summary>Keeps the budget at the size that the node's state leaves to it.</summary>
+    /// <summary>
+    /// Periodically resizes the budget to the memory that the node's stored state leaves free, and closes connections
+    /// that exceed it.
+    /// </summary>
     /// <param name="node">Returns null if the budget has a fixed size.</param>
     public async Task RunAsync(Func<KvorumNode?> node, CancellationToken stop)
     {
@@ -185,7 +213,7 @@ internal sealed class ConnectionBudget
 
     private void RunTurn(Action turn)
     {
-        // No turn begins while another thread is making room.
+        // Taking the lock delays the read gate's next batch of input while another thread is freeing memory.
         lock (_measuring)
         {
             FitProcess();
@@ -194,7 +222,10 @@ internal sealed class ConnectionBudget
         turn();
     }
 
-    /// <summary>Measures the heap and the container, which a burst can fill between two resizes.</summary>
+    /// <summary>
+    /// Measures the heap and the container, and frees memory if either is nearly full. A burst can fill them between
+    /// two periodic resizes.
+    /// </summary>
     private void FitProcess()
     {
         if (!_ownsProcess)
@@ -216,7 +247,7 @@ internal sealed class ConnectionBudget
         }
         catch (OutOfMemoryException)
         {
-            // Choosing the connections to close allocates too. The next turn or resize tries again.
+            // Choosing the connections to close also allocates. The next call tries again.
         }
         finally
         {
@@ -243,7 +274,8 @@ internal sealed class ConnectionBudget
         var unaccounted = _heap.UnaccountedBytes;
         _budget.Resize(status.SpareMemoryBytes - unaccounted, status.FreeMemoryBytes - unaccounted, buffers);
 
-        // History leaves room for a budget of large payloads, and for the clients to double until it has given way.
+        // Claim memory from MVCC history: one base budget for large payloads, plus twice the clients' other memory, so
+        // that they can keep growing while history is being trimmed.
         var payloads = _budget.BytesOf(MemoryUse.Bodies) + _budget.BytesOf(MemoryUse.Responses);
         node.MemoryArbiter.ClaimedBytes = (2 * Math.Max(0, held - payloads)) + _budget.BytesMax + unaccounted;
     }
@@ -260,7 +292,10 @@ internal sealed class ConnectionBudget
 
     private static long LastingBytesOf(OpenConnection connection) => connection.IsTemporary ? 0 : connection.HeldBytes;
 
-    /// <summary>Serves a connection long enough for a probe, a command, or a login that makes it lasting.</summary>
+    /// <summary>
+    /// Serves a temporary connection long enough for a health probe, one command, or a login that makes it a regular
+    /// connection.
+    /// </summary>
     private async Task ServeBrieflyAsync(OpenConnection open, ConnectionDelegate next)
     {
         var lifetime = open.Context.Features.Get<IConnectionLifetimeNotificationFeature>();
@@ -289,7 +324,10 @@ internal sealed class ConnectionBudget
         }
     }
 
-    /// <summary>Sockets read ahead without a turn, so thousands of them can fill the heap between two turns.</summary>
+    /// <summary>
+    /// Checks memory whenever the buffer pools grow. Sockets read ahead without waiting for the read gate, so thousands
+    /// of them can fill the heap between the gate's own checks.
+    /// </summary>
     private void OnPoolsGrown()
     {
         if (_gate.IsActive)
@@ -300,7 +338,10 @@ internal sealed class ConnectionBudget
         OnBuffersGrown();
     }
 
-    /// <summary>Closes connections inline, as the thread pool lags. Aborting a socket takes no HTTP/2 lock.</summary>
+    /// <summary>
+    /// Closes connections if their buffers exceed the limit. It does so on the calling thread, because the thread pool
+    /// lags under load; that is safe, since aborting a socket takes no HTTP/2 lock.
+    /// </summary>
     private void OnBuffersGrown()
     {
         if (ExcessBufferBytes > 0)
@@ -334,7 +375,8 @@ internal sealed class ConnectionBudget
             bytes = _connections.Free(bytes, static connection => connection.Buffers.Bytes);
         }
 
-        // The buffers of a socket cannot be traced to its connection.
+        // Socket buffers cannot be attributed to a connection, so free any remaining excess by closing connections
+        // according to their reserved memory.
         bytes = Math.Max(bytes, _connections.ExcessBytes - _connections.ClosingBytes);
         if (bytes > 0)
         {

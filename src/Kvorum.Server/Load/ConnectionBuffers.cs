@@ -41,7 +41,9 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
         return block;
     }
 
-    /// <summary>A refused stream occupies about one block until Kestrel has drained it.</summary>
+    /// <summary>
+    /// Counts one extra block for a refused stream, which occupies about that much until Kestrel has drained it.
+    /// </summary>
     public void CountRefusedStream(TimeProvider time)
     {
         Count(1);

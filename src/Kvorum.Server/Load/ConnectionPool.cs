@@ -3,11 +3,14 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server;
 
-/// <summary>Decides who keeps a connection when there is no room for all. Thread-safe.</summary>
+/// <summary>
+/// Decides which client connections stay open when there is not enough capacity for all. Thread-safe.
+/// </summary>
 /// <remarks>
-/// A connection that finds no room is temporary. It becomes lasting if a user who may use the reserve authenticates on
-/// it. When the pool holds too much, the user who holds most loses the newest connection. Closing a connection is the
-/// only way to take memory back: clients reconnect and resume, whereas they take a cancelled watcher as final.
+/// A connection that exceeds the capacity is temporary, and is closed soon. It becomes a regular ("lasting") one if a
+/// user who may use the reserve authenticates on it. When the pool holds too much memory, a connection of the user who
+/// holds the most is closed: the one with the largest buffers, and among equals the newest. Closing a connection is the
+/// only way to reclaim memory, because clients reconnect and resume, whereas they treat a cancelled watcher as final.
 /// </remarks>
 /// <param name="countMax">The web server's limit, at which it would refuse root too.</param>
 internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerLimits.ClientConnectionsMax)
@@ -20,7 +23,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     /// <summary>The temporary connections, oldest first.</summary>
     private readonly List<OpenConnection> _temporary = [];
 
-    /// <summary>Temporary connections that lost their place. They hold their memory until they have ended.</summary>
+    /// <summary>
+    /// Temporary connections that were closed in favour of newer ones. They hold their memory until they have ended.
+    /// </summary>
     private readonly HashSet<OpenConnection> _displaced = [];
 
     private long _lastNumber;
@@ -31,24 +36,31 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
     /// <summary>How many connections may exceed <see cref="LastingMax"/>, because they opened before it fell.</summary>
     private int _tolerated;
 
-    /// <summary>How much the pool and the count of connections are above their limits, and their reserves.</summary>
+    /// <summary>
+    /// The bytes to free because the pool exceeds its memory limit plus the reserve, or because there are too many
+    /// connections.
+    /// </summary>
     public long ExcessBytes => Math.Max(
         budget.BytesOf(Pool.Connections) - budget.LimitOf(Pool.Connections) - budget.ReserveBytes,
         (long)ExcessCount * MemoryCosts.ConnectionBytes);
 
-    /// <summary>What the connections that the node is closing still hold.</summary>
+    /// <summary>The bytes still held by the connections that the node is closing.</summary>
     public long ClosingBytes => Volatile.Read(ref _closingBytes);
 
     public int LastingCount => _lasting.Count;
 
     public int LastingMax => Math.Max(0, CountMax - (2 * ReserveCount));
 
-    /// <summary>There is room for fewer connections than the web server allows.</summary>
+    /// <summary>
+    /// Whether another resource, such as file descriptors, allows fewer connections than the web server does.
+    /// </summary>
     public bool IsReduced => _capacity < countMax;
 
     private int CountMax => Math.Min(_capacity, countMax);
 
-    /// <summary>The size of each of two reserves: one for temporary connections, and one for users.</summary>
+    /// <summary>
+    /// The number of slots in each of two reserves: one for temporary connections, and one for authenticated users.
+    /// </summary>
     private int ReserveCount => Math.Max(CountMax / 40, Math.Clamp(CountMax / 16, 1, 8));
 
     private int ExcessCount
@@ -68,10 +80,11 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         Math.Min(ReserveCount, Math.Max(TemporaryMin, budget.ReserveBytes / MemoryCosts.ConnectionBytes));
 
     /// <summary>
-    /// Sets the limit that another resource imposes. When it shrinks, open connections stay as long as half of the
-    /// temporary places remain, so a snapshot's files or a peer's connections close none.
+    /// Sets the connection limit that another resource, such as file descriptors, imposes. When the limit falls, open
+    /// connections stay as long as half of the temporary slots remain. So opening a snapshot's files or a peer
+    /// connection does not disconnect a client.
     /// </summary>
-    /// <param name="shortage">Names that resource in refusals.</param>
+    /// <param name="shortage">The text that names that resource as the cause of a refusal.</param>
     public void Resize(int capacity, string shortage)
     {
         lock (_lock)
@@ -113,7 +126,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
             var isLasting = _lasting.Contains(connection);
             if (!isLasting && !_temporary.Contains(connection))
             {
-                return; // It has ended, or is about to.
+                return; // The connection has ended, or is about to.
             }
 
             connection.Owner.AddConnections(-1);
@@ -129,7 +142,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Releases the place of a connection that has ended. Call it once per connection.</summary>
+    /// <summary>Releases the slot and the memory of a connection that has ended. Call it once per connection.</summary>
     public void Remove(OpenConnection connection)
     {
         lock (_lock)
@@ -146,8 +159,10 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         }
     }
 
-    /// <summary>Closes connections to free memory: anonymous ones first, then the largest holder's.</summary>
-    /// <param name="bytesOf">What a connection holds of the memory that is short.</param>
+    /// <summary>
+    /// Closes connections to free memory: anonymous ones first, then those of the user who holds the most.
+    /// </summary>
+    /// <param name="bytesOf">Returns how much of the scarce kind of memory a connection holds.</param>
     /// <returns>The bytes that it could not free.</returns>
     public long Free(long bytes, Func<OpenConnection, long> bytesOf)
     {
@@ -192,7 +207,7 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
             && _lasting.Add(connection);
     }
 
-    /// <returns>The connection that must be closed, which may be the new one; null if there was a place.</returns>
+    /// <returns>The connection that must be closed, which may be the new one; null if a slot was free.</returns>
     private OpenConnection? AddTemporary(OpenConnection connection)
     {
         OpenConnection? displaced = null;
@@ -213,8 +228,14 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         return displaced;
     }
 
-    /// <summary>Picks a connection whose user found no room, or else the oldest from the busiest address.</summary>
-    /// <remarks>Closing silent connections first would hit root during its TLS handshake.</remarks>
+    /// <summary>
+    /// Picks a temporary connection of an ordinary user, whose login failed to get it a regular slot, or else the
+    /// oldest one from the address that has the most.
+    /// </summary>
+    /// <remarks>
+    /// Connections that have sent no request are not preferred, because one of them may be root's, still in its TLS
+    /// handshake.
+    /// </remarks>
     private OpenConnection ChooseTemporaryToClose() => _temporary.Find(other => other.Owner.Rank is Rank.User)
         ?? _temporary.GroupBy(other => other.Source).OrderByDescending(source => source.Count()).First().First();
 

@@ -4,7 +4,8 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A last defence against memory outside the managed heap, for which Linux would kill the process. Not thread-safe.
+/// A last defence against growth outside the managed heap, which could make Linux kill the process for exceeding its
+/// container's memory limit. Not thread-safe.
 /// </summary>
 /// <param name="measure">Returns the size of the process, and the threshold of high load.</param>
 /// <param name="releaseUnused">Collects garbage, and returns free memory to the system.</param>
@@ -15,7 +16,7 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     /// </summary>
     private long _collectedBytes;
 
-    /// <summary>What connections held beyond the budget at the last collection.</summary>
+    /// <summary>The bytes that connections held beyond the budget at the last collection.</summary>
     private long _lentBytes;
 
     public ContainerLimit()
@@ -29,7 +30,7 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     /// Returns unused memory to the system if the process exceeds the runtime's high-load threshold, 90% of the
     /// container.
     /// </summary>
-    /// <param name="lentBytes">What connections hold beyond the budget.</param>
+    /// <param name="lentBytes">The bytes that connections hold beyond the budget.</param>
     /// <returns>The bytes still to free to reach five sixths of the threshold; 0 if no collection ran.</returns>
     public long ReclaimMemory(long lentBytes)
     {
@@ -43,7 +44,8 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
         var (bytes, threshold) = measure();
         _collectedBytes = bytes < threshold ? 0 : _collectedBytes;
 
-        // A collection stops the node, so one that did not help is repeated only after growth or closed connections.
+        // A collection pauses the node. If the last one did not help, repeat it only after the process has grown or
+        // connections have closed.
         if (bytes < Math.Max(threshold, _collectedBytes - closedBytes + (threshold / 32)))
         {
             return 0;

@@ -10,8 +10,10 @@ namespace Kvorum.Server;
 /// That need is measured, because it ranges from 20 descriptors to whatever an embedding application holds. Each
 /// descriptor number is probed, which unlike listing /proc needs no descriptor and also works on macOS.
 /// </remarks>
-/// <param name="limit">The limit of open files at this moment; null for none.</param>
-/// <param name="engineFiles">Files that the engine has but opens only when it reads them, maybe all at once.</param>
+/// <param name="limit">Returns the current open-file limit; null if there is none.</param>
+/// <param name="engineFiles">
+/// The number of descriptors to set aside for the engine's files, which it opens on demand, possibly all at once.
+/// </param>
 internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen, int engineFiles)
 {
     /// <summary>
@@ -73,7 +75,8 @@ internal sealed class DescriptorBudget(Func<int?> limit, Func<int, bool> isOpen,
         {
             Count();
 
-            // Further peer connections are transient or from non-members, and must not displace a client.
+            // Count at most one peer connection per member. Any more are transient or from non-members, and must not
+            // displace a client.
             var peers = Math.Min(_accepted.Values.Count(connection => connection.IsPeer), ServerLimits.MembersMax);
             return Math.Max(0, Free + _accepted.Count - peers - Spare);
         }

@@ -8,11 +8,14 @@ namespace Kvorum.Server;
 
 /// <summary>A connection's transport, whose input passes through the <see cref="ReadGate"/>.</summary>
 /// <remarks>
-/// One turn covers all input that has arrived, including that in the kernel. Otherwise every connection would hold
-/// part of a frame or a TLS record while it waits for its next turn. The end of the input waits too, because ending a
-/// connection allocates exceptions for all its streams before it frees anything.
+/// The gate admits connections in turns. One turn covers all input that has arrived, including the bytes still in the
+/// kernel; otherwise every connection would hold part of a frame or a TLS record while it waits for its next turn. The
+/// end of the input also waits for a turn, because closing a connection allocates exceptions for all its streams before
+/// it frees anything.
 /// </remarks>
-/// <param name="evicted">Completes when the node closes the connection to free its memory, and ends any wait.</param>
+/// <param name="evicted">
+/// Completes when the node closes the connection to free its memory, which cancels any wait at the gate.
+/// </param>
 internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate gate, Task evicted)
     : PipeReader, IDuplexPipe
 {
@@ -31,7 +34,9 @@ internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate 
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
         gate.IsActive ? ReadInTurnAsync(cancellationToken) : _input.ReadAsync(cancellationToken);
 
-    /// <summary>Kestrel calls this only for the body of a request that the node has already seen.</summary>
+    /// <summary>
+    /// Bypasses the gate, because Kestrel calls this only for the body of a request that the node has already seen.
+    /// </summary>
     public override bool TryRead(out ReadResult result) => _input.TryRead(out result);
 
     public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
@@ -74,7 +79,8 @@ internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate 
 
         if (evicted.IsCompleted)
         {
-            // Kestrel would allocate for this input just when memory is shortest.
+            // Drop the input of an evicted connection. Kestrel would allocate to process it just when memory is
+            // scarcest.
             _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
             throw new ConnectionAbortedException();
         }

@@ -11,7 +11,10 @@ namespace Kvorum.Server;
 /// <param name="collect">Collects garbage up to a generation. A full collection also returns the free memory.</param>
 internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action<int> collect)
 {
-    /// <summary>A collection stops the node, so a large heap gets no more headroom than a burst needs.</summary>
+    /// <summary>
+    /// The part of the heap to keep uncommitted. It is capped at what a burst needs, because the collections that
+    /// restore it pause the node.
+    /// </summary>
     private readonly long _headroomBytes = Math.Min(heapBytesMax / 12, 64 << 20);
 
     /// <summary>The smallest measurement since the last full collection.</summary>
@@ -23,7 +26,10 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
     }
 
     /// <summary>Collects garbage if the heap has grown into its headroom.</summary>
-    /// <returns>The bytes to free for three times the headroom; 0 if nearly twice the headroom is free.</returns>
+    /// <returns>
+    /// The bytes that the caller should free, so that three times the headroom is free; 0 if nearly twice the headroom
+    /// is free already, or no full collection ran.
+    /// </returns>
     public long MakeRoom()
     {
         var bytes = measure();
@@ -31,7 +37,7 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
         var step = _headroomBytes / 4;
         _bytesMin = Math.Min(_bytesMin, bytes);
 
-        // A collection that did not help is repeated only after growth.
+        // If the last collection did not help, collect again only after the heap has grown by another step.
         if (bytes <= Math.Max(threshold, _bytesMin + step))
         {
             return 0;
@@ -49,7 +55,10 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
         return freeBytes < (2 * _headroomBytes) - step ? (3 * _headroomBytes) - freeBytes : 0;
     }
 
-    /// <summary>The runtime reports them as of a collection, so this adds everything allocated since.</summary>
+    /// <summary>
+    /// Estimates the committed bytes. The runtime reports them as of the last collection, so this adds everything
+    /// allocated since.
+    /// </summary>
     private static long CommittedBytes()
     {
         var last = GC.GetGCMemoryInfo();

@@ -25,7 +25,10 @@ internal sealed class MemoryBudget
     private volatile Size _size;
     private volatile TaskCompletionSource _demand = new();
 
-    /// <param name="bytesMax">The base of the limits. Without a resize, connections get this much.</param>
+    /// <param name="bytesMax">
+    /// The base budget, from which all limits are derived. It is also the connection pool's limit until the first
+    /// resize.
+    /// </param>
     /// <param name="responseBytesMax">The limit of <see cref="MemoryUse.Responses"/>; null for the default.</param>
     /// <param name="waitMax">How long a reservation waits before it is refused.</param>
     public MemoryBudget(
@@ -84,7 +87,10 @@ internal sealed class MemoryBudget
     /// <summary>The memory left for requests when the connection pool is full.</summary>
     public long RequestBytesMin => BytesMax / 4;
 
-    /// <summary>Whether admitted connections need memory that history still occupies and must release.</summary>
+    /// <summary>
+    /// Whether admitted connections need memory that MVCC history still occupies, so that history must be trimmed
+    /// first.
+    /// </summary>
     public bool AwaitsHistory => _size.SpareBytes > _size.FreeBytes && FreeBytes < BytesMax;
 
     /// <summary>Whether clients hold so little that resizing the pools could not delay or reject them.</summary>
@@ -126,7 +132,8 @@ internal sealed class MemoryBudget
     public Task WaitForDemandAsync()
     {
         TaskCompletionSource demand = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        // A full fence: a concurrent reservation either sees the new task or is seen by the check below.
+        // The exchange is a full memory barrier: a concurrent reservation either sees the new task or is seen by the
+        // check below.
         Interlocked.Exchange(ref _demand, demand);
         SignalDemand();
         return demand.Task;
@@ -139,8 +146,10 @@ internal sealed class MemoryBudget
         TryTake(use, bytes, tenant, heldBytes, isFirst: heldBytes > 0 || QueueOf(use) is not { Count: > 0 });
 
     /// <summary>Waits to reserve memory for a large body or response. On failure nothing is reserved.</summary>
-    /// <param name="waitingBytes">What the caller occupies while it waits.</param>
-    /// <exception cref="OverloadedException">Too many wait, or the memory did not become free in time.</exception>
+    /// <param name="waitingBytes">The memory that the request occupies while it waits.</param>
+    /// <exception cref="OverloadedException">
+    /// Too many requests are waiting, or the memory did not become free in time.
+    /// </exception>
     public async Task ReserveAsync(
         MemoryUse use, long bytes, long waitingBytes, Tenant tenant, TimeSpan waitMax, CancellationToken cancel)
     {
@@ -157,7 +166,7 @@ internal sealed class MemoryBudget
             queue.Add(tenant, waiter);
         }
 
-        Interlocked.MemoryBarrier(); // A release either sees this waiter, or is seen here.
+        Interlocked.MemoryBarrier(); // A concurrent release either sees this waiter, or is seen by Grant.
         Grant();
         Shortages.CountWait(LoadResource.Requests, tenant.Name);
         await waiter.Value.Task.WaitAsync(waitMax, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -214,7 +223,7 @@ internal sealed class MemoryBudget
         Grant();
     }
 
-    /// <summary>Counts a refusal and makes its exception.</summary>
+    /// <summary>Counts a refusal, and returns the exception to throw.</summary>
     public OverloadedException Refuse(MemoryUse use)
     {
         Interlocked.Increment(ref _refusals[(int)use]);
@@ -223,8 +232,8 @@ internal sealed class MemoryBudget
             : new("the memory for requests in flight") { Resource = LoadResource.Requests };
     }
 
-    /// <summary>Counts a connection or a transfer that the node ends without an error message.</summary>
-    /// <param name="cause">Null if it is for lack of memory.</param>
+    /// <summary>Counts a connection or a transfer that the node aborts without sending an error message.</summary>
+    /// <param name="cause">The connection limit that was hit; null if the cause is lack of memory.</param>
     public void CountAbort(MemoryUse use, Tenant tenant, string? cause = null) => Shortages.CountRefusal(
         cause is null ? Refuse(use).Resource : LoadResource.Connections, tenant.Name, cause: cause);
 
@@ -244,12 +253,14 @@ internal sealed class MemoryBudget
             return false;
         }
 
-        // Connections are closed only once one reserve is used up, so admission may go up to twice that.
+        // The node closes connections only once the pool exceeds its limit by ReserveBytes. Allow twice that, so that
+        // this user can be admitted while others' connections are closed.
         var reserve = pool is Pool.Connections ? 2 * ReserveBytes : ReserveBytes;
         var most = 3 * held > used ? 0 : Tenants.MostHeldOf(pool, used);
         var isOwed = most > 2 * held || (pool is Pool.Connections && Tenants.Anonymous.BytesOf(pool) > ReserveBytes);
 
-        // One outsized response takes more than its pool, and must not block everybody else.
+        // Start the reserve above the largest user's memory if that exceeds the limit. A single very large response can
+        // exceed the pool, and must not block all other users.
         return isOwed && used < Math.Max(LimitOf(pool), most) + reserve;
     }
 

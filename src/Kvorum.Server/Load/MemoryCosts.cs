@@ -15,21 +15,21 @@ internal static class MemoryCosts
     /// <summary>The web server's state for a request, and a payload up to <see cref="IncludedBytes"/>.</summary>
     public const int RequestBytes = 8 * 1024;
 
-    /// <summary>A request that waits for the memory of its response.</summary>
+    /// <summary>The cost of a request while it waits for memory for its response.</summary>
     public const int WaiterBytes = 2 * RequestBytes;
 
     public const int StreamBytes = 11 * 1024;
 
-    /// <summary>A renewal in flight, and its response until that is sent.</summary>
+    /// <summary>The cost of a lease renewal in flight, including its response until that is sent.</summary>
     public const int RenewalBytes = 1_200;
 
     /// <summary>The cost of a watcher, excluding its key and range end.</summary>
     public const int WatcherBytes = 640;
 
-    /// <summary>A row as a result and as a protobuf message, without its key and value.</summary>
+    /// <summary>The cost of a row's result object and protobuf message, excluding its key and value.</summary>
     public const int RowBytes = 288;
 
-    /// <summary>An operation of a transaction as a message, a command and a result.</summary>
+    /// <summary>The cost of one operation of a transaction: its protobuf message, its command and its result.</summary>
     public const int OperationBytes = 512;
 
     /// <summary>A body or response up to this size needs no reservation of its own.</summary>
@@ -41,6 +41,8 @@ internal static class MemoryCosts
     /// <summary>The copies of a request body in memory: received, parsed and encoded for the log.</summary>
     public const int BodyCopies = 3;
 
-    /// <summary>A value and its JSON string, in which each byte may be an escape of six characters.</summary>
+    /// <summary>
+    /// The bytes needed per byte of a value sent as JSON: one for the value, and up to six for its escape sequence.
+    /// </summary>
     public const int EscapedCopies = 7;
 }

@@ -19,7 +19,7 @@ internal enum MemoryUse
     /// <summary>Lease renewal streams.</summary>
     Renewals,
 
-    /// <summary>Other calls without a time limit, and what they keep: watches, lock waiters, dashboards.</summary>
+    /// <summary>Other calls without a time limit, and their state: watches, lock waiters and dashboards.</summary>
     Streams,
 
     /// <summary>The fixed cost of requests in progress.</summary>
@@ -37,7 +37,7 @@ internal enum MemoryUse
     /// <summary>Larger responses and watch events, until their clients have read them.</summary>
     Responses,
 
-    /// <summary>What the web server buffers for requests that wait for memory.</summary>
+    /// <summary>The data that the web server buffers for requests that are waiting for memory.</summary>
     Waiting,
 }
 

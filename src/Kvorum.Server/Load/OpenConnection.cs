@@ -41,7 +41,7 @@ internal sealed class OpenConnection(
     /// <summary>The bytes that closing will free; 0 unless the node is closing the connection.</summary>
     public long ClosingBytes { get; set; }
 
-    /// <summary>Completes when the pool closes this connection to make room.</summary>
+    /// <summary>Completes when the pool closes this connection to free memory or a slot.</summary>
     public TaskCompletionSource Evicted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public void AddKept(long keptBytes) => Interlocked.Add(ref _keptBytes, keptBytes);

@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>A token bucket that holds one second of its rate. Thread-safe, without a lock.</summary>
+/// <summary>A token bucket whose capacity is one second's worth of tokens. Thread-safe and lock-free.</summary>
 /// <remarks>The framework's limiters lock, allocate a lease per request, and cannot change their rate.</remarks>
 internal sealed class RateLimit(TimeProvider time)
 {

@@ -1,6 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>Hands the input of many connections to the web server in turns, in order of arrival. Thread-safe.</summary>
+/// <summary>
+/// Passes the input of many connections to the web server in limited batches, called turns, in order of arrival.
+/// Thread-safe.
+/// </summary>
 /// <remarks>
 /// The thread pool runs work in order, so Kestrel would allocate every request of a burst before the node could refuse
 /// the first. Each turn is therefore queued behind the work of the previous one. A reader waits only for the thread
@@ -12,12 +15,15 @@ internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
 {
     public const int TurnBytes = 64 * 1024;
 
-    /// <summary>Even the shortest input can start a request, so it counts as this many bytes.</summary>
+    /// <summary>The minimum charged for any input, because even the shortest can start a request.</summary>
     public const int InputBytesMin = 2 * 1024;
 
     private readonly Lock _lock = new();
 
-    /// <summary>The queue has at most one entry for each connection. A turn is scheduled unless it is empty.</summary>
+    /// <summary>
+    /// The waiting readers, at most one per connection. While the queue is not empty, the next batch is always
+    /// scheduled.
+    /// </summary>
     private readonly Queue<(TaskCompletionSource Turn, long Bytes)> _waiting = new();
 
     private long _bytesLeft = TurnBytes;
@@ -40,7 +46,8 @@ internal sealed class ReadGate(Func<bool> isActive, Action<Action> schedule)
 
             var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-            // The turn is scheduled first, so that a failed allocation cannot leave a waiter without one.
+            // Schedule the next batch before enqueueing, so that a failed allocation cannot leave a waiter that is
+            // never woken.
             if (_waiting.Count == 0)
             {
                 schedule(BeginTurn);

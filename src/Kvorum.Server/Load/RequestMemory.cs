@@ -44,7 +44,8 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
     /// </summary>
     public bool TryAdmit()
     {
-        // Measuring takes time, and the headers of a few short requests do not matter.
+        // Count the headers only for a stream or when many requests are in flight. Measuring them takes time, and the
+        // headers of a few short requests do not matter.
         var headerBytes = IsStream || budget.BytesOf(use) > budget.ReserveBytes / 2 ? HeaderBytes(http.Request) : 0;
         var bytes = (IsStream ? MemoryCosts.StreamBytes : MemoryCosts.RequestBytes) + headerBytes;
         if (!budget.TryReserve(use, bytes, Tenant))
@@ -94,7 +95,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         Tenant = tenant;
     }
 
-    /// <summary>Reserves for a body or message that is about to be read.</summary>
+    /// <summary>Reserves memory for a body or message that is about to be read.</summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     public ValueTask ReserveBodyAsync(long length, int copies)
     {
@@ -140,8 +141,10 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         }
     }
 
-    /// <summary>Reserves for a response that stays in the web server's buffers after its request has ended.</summary>
-    /// <param name="bytes">With its framing.</param>
+    /// <summary>
+    /// Reserves memory for a response that stays in the web server's buffers after its request has ended.
+    /// </summary>
+    /// <param name="bytes">The size of the response, including its framing.</param>
     /// <returns>False if the request must wait until its response has been read.</returns>
     public bool TryBufferResponse(int bytes) => bytes <= MemoryCosts.IncludedBytes
         || (bytes <= ServerLimits.SliceBytes && Connection?.Buffers.HasSpace is true && Response.TryGrow(bytes));
@@ -188,11 +191,16 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
         Budget.Release(MemoryUse.Streams, bytes, Tenant);
     }
 
-    /// <summary>The deadline for the rest of the body; null while nothing is reserved for it.</summary>
+    /// <summary>
+    /// Starts the deadline for the client to send the rest of the body; null if no memory is reserved for the body.
+    /// </summary>
     public TransferDeadline? BeginReceiving() =>
         _body is { Bytes: > 0 } ? new TransferDeadline(Budget, http, Tenant, MemoryUse.Bodies) : null;
 
-    /// <summary>The deadline for reading the response; null while nothing is reserved for it.</summary>
+    /// <summary>
+    /// Starts the deadline for the client to read the response; null if no memory is reserved for the body or the
+    /// response.
+    /// </summary>
     public TransferDeadline? BeginSending() => HoldsResponse || _body is { Bytes: > 0 }
         ? new TransferDeadline(Budget, http, Tenant, MemoryUse.Responses)
         : null;
@@ -219,7 +227,7 @@ internal sealed class RequestMemory(MemoryBudget budget, HttpContext http, Memor
 
     private static long HeaderBytes(HttpRequest request)
     {
-        // The target is held raw and decoded.
+        // The path and query count twice, because Kestrel keeps both the raw and the decoded form.
         var characters = 2L * ((request.Path.Value?.Length ?? 0) + (request.QueryString.Value?.Length ?? 0));
         foreach (var (name, values) in request.Headers)
         {

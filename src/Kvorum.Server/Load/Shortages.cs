@@ -10,7 +10,9 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
     /// <summary>The maximum resource and user pairs that are tracked. Further ones are only counted.</summary>
     private const int RecentMax = 100;
 
-    /// <summary>How long a shortage stays listed, and the minimum interval between its log lines.</summary>
+    /// <summary>
+    /// How long a kind of wait or refusal stays in the recent list, and the minimum interval between its log lines.
+    /// </summary>
     private static readonly TimeSpan RecentTime = TimeSpan.FromMinutes(1);
 
     private readonly long[] _waits = new long[Enum.GetValues<LoadResource>().Length];
@@ -34,7 +36,7 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
     public void CountRefusal(LoadResource resource, string user, Exception? failure) => CountRefusal(
         resource, user, (failure as QuotaExceededException)?.Excess, (failure as OverloadedException)?.Cause);
 
-    /// <param name="cause">Replaces the resource's usual cause.</param>
+    /// <param name="cause">The explanation to report; null for the resource's default text.</param>
     public void CountRefusal(LoadResource resource, string user, QuotaExcess? quota = null, string? cause = null)
     {
         Interlocked.Increment(ref _refusals[(int)resource]);
@@ -42,7 +44,9 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
         Record(new Kind(resource, user, IsRefusal: true, subject, cause), quota);
     }
 
-    /// <summary>One sentence for each resource and user of the last minute, refusals first.</summary>
+    /// <summary>
+    /// Describes the waits and refusals of the last minute, in one sentence per resource and user, refusals first.
+    /// </summary>
     public IReadOnlyList<string> Recent()
     {
         lock (_lock)

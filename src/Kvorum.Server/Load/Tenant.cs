@@ -44,6 +44,6 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time)
 
     public void AddStreams(int count) => Interlocked.Add(ref _streams, count);
 
-    /// <returns>The new number.</returns>
+    /// <returns>The user's number of watchers after the change.</returns>
     public int AddWatchers(int count) => Interlocked.Add(ref _watchers, count);
 }

@@ -29,7 +29,7 @@ internal sealed class TenantLedger
     /// <summary>Callers without valid credentials, and all callers while authentication is off.</summary>
     public Tenant Anonymous { get; }
 
-    /// <summary>The cluster's other nodes, which are not listed.</summary>
+    /// <summary>The tenant for requests from the cluster's other nodes. The list of users' loads omits it.</summary>
     public Tenant Members { get; }
 
     public Tenant Of(AuthUser user) => _users.GetOrAdd(
@@ -53,7 +53,8 @@ internal sealed class TenantLedger
     }
 
     /// <summary>
-    /// Returns the most that any one user holds of a pool. Anonymous callers and deleted users count as one.
+    /// Returns the most memory that any one user holds in a pool. Anonymous callers and deleted users are treated as a
+    /// single user.
     /// </summary>
     public long MostHeldOf(Pool pool, long usedBytes)
     {

@@ -16,14 +16,19 @@ internal sealed class TransferDeadline : IDisposable
     private TimeSpan _left;
     private bool _isOver;
 
-    /// <param name="use">Bodies or responses.</param>
+    /// <param name="use">
+    /// <c>Bodies</c> while the client sends a request, or <c>Responses</c> while it reads one.
+    /// </param>
     public TransferDeadline(MemoryBudget budget, HttpContext http, Tenant tenant, MemoryUse use)
     {
         _left = _grace = use is MemoryUse.Bodies ? ServerLimits.SenderGrace : ServerLimits.ReaderGrace;
         _timer = budget.Time.CreateTimer(_ => Check(budget, http, tenant, use), null, CheckInterval, CheckInterval);
     }
 
-    /// <summary>Allows time for more bytes. A fast start earns no credit for a later stall.</summary>
+    /// <summary>
+    /// Extends the deadline by the time that these bytes take at the minimum rate. Unused time carries over only up to
+    /// the grace period, so a fast start does not excuse a later stall.
+    /// </summary>
     public void Extend(long bytes)
     {
         lock (_lock)

@@ -3,7 +3,7 @@ using Kvorum.Server.Grpc;
 
 namespace Kvorum.Server;
 
-/// <summary>Calls of etcd's API, over gRPC and the JSON gateway, under etcd's metric names.</summary>
+/// <summary>Writes the counts and durations of gRPC and JSON gateway calls, under etcd's metric names.</summary>
 internal static class GrpcMetrics
 {
     public static void Write(PrometheusWriter page, MethodCounters[] methods)

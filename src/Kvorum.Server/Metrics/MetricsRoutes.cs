@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
-/// <summary>/metrics for Prometheus.</summary>
+/// <summary>Serves /metrics for Prometheus.</summary>
 internal static class MetricsRoutes
 {
     public static FixedRoute Of(ServerContext context, StatusSources sources, Func<SelfReport> health) =>

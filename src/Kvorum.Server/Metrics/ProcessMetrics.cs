@@ -37,7 +37,9 @@ internal static class ProcessMetrics
             ThreadPool.PendingWorkItemCount);
     }
 
-    /// <summary>The soft limit, from the line "Max open files  SOFT  HARD  files" (proc_pid_limits(5)).</summary>
+    /// <summary>
+    /// Reads the soft open-file limit from the line "Max open files  SOFT  HARD  files" (proc_pid_limits(5)).
+    /// </summary>
     private static double OpenFilesMax() => File.ReadLines("/proc/self/limits")
         .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         .Select(words => words is ["Max", "open", "files", var soft, ..] ? soft : null)

@@ -13,21 +13,21 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
     private const int NumberBytesMax = 32;
     private const double MicrosecondsPerSecond = 1_000_000;
 
-    /// <summary>A metric with one sample and no labels.</summary>
+    /// <summary>Writes a gauge with one sample and no labels.</summary>
     public void Gauge(string name, string help, double value)
     {
         Header(name, help, "gauge");
         Sample(name, value);
     }
 
-    /// <summary>A metric that only rises, with one sample and no labels.</summary>
+    /// <summary>Writes a counter with one sample and no labels.</summary>
     public void Counter(string name, string help, double value)
     {
         Header(name, help, "counter");
         Sample(name, value);
     }
 
-    /// <summary>Starts a metric; its samples must follow at once.</summary>
+    /// <summary>Writes a metric's HELP and TYPE lines. Its samples must be written next.</summary>
     public void Header(string name, string help, string type)
     {
         Text("# HELP ");
@@ -65,7 +65,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         Text("\n");
     }
 
-    /// <summary>A histogram in seconds: cumulative buckets, the last without bound, then sum and count.</summary>
+    /// <summary>Writes a histogram in seconds: the cumulative buckets up to +Inf, then the sum and the count.</summary>
     public void Histogram(string name, string help, DurationHistogram durations)
     {
         Header(name, help, "histogram");
@@ -77,7 +77,9 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         string name, DurationHistogram durations, params ReadOnlySpan<(string Name, string Value)> labels) =>
         Buckets(name, DurationHistogram.BoundsMicroseconds, durations.Counts, durations.SumMicroseconds, labels);
 
-    /// <param name="bounds">In microseconds; <paramref name="counts"/> has one more bucket, without a bound.</param>
+    /// <param name="bounds">
+    /// The buckets' upper bounds in microseconds. <paramref name="counts"/> has one more entry, for +Inf.
+    /// </param>
     public void Buckets(
         string name, ReadOnlySpan<long> bounds, ReadOnlySpan<long> counts, long sumMicroseconds,
         ReadOnlySpan<(string Name, string Value)> labels)
@@ -102,7 +104,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         output.Advance(Encoding.UTF8.GetBytes(text, span));
     }
 
-    /// <summary>Backslash and line feed are escaped everywhere, quotes in labels only.</summary>
+    /// <summary>Writes text with backslashes and line feeds escaped, and in a label also quotes.</summary>
     private void Escaped(string text, bool isLabel)
     {
         var escaped = text.Replace("\\", "\\\\", StringComparison.Ordinal)

@@ -5,11 +5,14 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>The limits and use of quotas. Only root creates quotas, so no client can add a time series.</summary>
+/// <summary>
+/// Writes the limits and the usage of quotas. Only root can create quotas, so other clients cannot add time series.
+/// </summary>
 internal static class QuotaMetrics
 {
     /// <summary>
-    /// The size limit of these metrics, which need no authentication. The fullest quotas are written first.
+    /// The size limit of these metrics, because anyone can request them without authentication. The fullest quotas are
+    /// written first.
     /// </summary>
     public const int CharactersMax = 1 << 20;
 

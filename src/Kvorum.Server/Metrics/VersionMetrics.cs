@@ -2,7 +2,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The cluster version and what each member supports.</summary>
+/// <summary>Writes the cluster version, and the highest version that each member supports.</summary>
 internal static class VersionMetrics
 {
     public static void Write(PrometheusWriter page, NodeStatus status, MemberDirectory directory)

@@ -3,8 +3,9 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Records in the data directory that this node has written a mirror to a target, because Redis may evict the mirror's
-/// metadata keys, even while the node is down. The file is not synced: losing it only makes the mirror more cautious.
+/// Records in the data directory that this node has written a mirror to a Redis target. The mirror's metadata keys are
+/// not enough, because Redis may evict them, even while the node is down. The file is not synced: without it, the
+/// mirror only does a full resynchronisation or refuses to overwrite existing keys.
 /// </summary>
 internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger logger)
 {

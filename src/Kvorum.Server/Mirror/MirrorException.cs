@@ -12,10 +12,10 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
     /// <summary>Whether the mirror cannot resume from its revision, so that all keys must be rewritten.</summary>
     public bool NeedsResync { get; init; }
 
-    /// <summary>Explains an error response of Redis.</summary>
+    /// <summary>Converts a Redis error response into an exception that explains the problem.</summary>
     public static MirrorException OfRedis(string error, string rejected = "a command")
     {
-        // Redis echoes an unknown command's arguments, which may be a password or a value.
+        // Strip the arguments that Redis echoes for an unknown command, because they may contain a password or a value.
         error = error.Split(", with args")[0];
         var code = error.Split(' ')[0];
         var isClusterMode = code is "CROSSSLOT" or "ASK" or "CLUSTERDOWN" or "TRYAGAIN"

@@ -8,7 +8,9 @@ internal static class MirrorLimits
     /// <summary>The maximum length of a problem's text, which may quote arbitrary output of the Redis server.</summary>
     public const int ProblemLengthMax = 1_024;
 
-    /// <summary>Rows written or compared at once.</summary>
+    /// <summary>
+    /// The maximum number of rows in a page, which is written to Redis or compared with it in one step.
+    /// </summary>
     public const int PageRowsMax = 1_000;
 
     /// <summary>A page ends once its keys and values reach this size. The last row may exceed it.</summary>
@@ -28,7 +30,9 @@ internal static class MirrorLimits
     /// <summary>The maximum number of keys whose TTL is extended in one transaction.</summary>
     public const int RenewedKeysMax = 5_000;
 
-    /// <summary>Commands awaiting a response; one transaction may span several such windows.</summary>
+    /// <summary>
+    /// The maximum number of pipelined commands that await a response. A larger transaction is sent in several batches.
+    /// </summary>
     public const int PipelinedRequestsMax = 2_048;
 
     /// <summary>The timeout for connecting, and for each socket read or write.</summary>

@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>Asks for a comparison of the mirror with its node: <c>POST /v1/mirror/compare</c>.</summary>
+/// <summary>
+/// Serves <c>POST /v1/mirror/compare</c>, which requests a comparison of the Redis mirror with this node's store.
+/// </summary>
 internal sealed class MirrorRoutes(MirrorStatusPublisher? mirror)
 {
     public RestRoute[] Routes() => [new(Verbs.Post, "/v1/mirror/compare", Access.Root, PostAsync)];

@@ -30,8 +30,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Throws if another node mirrors here or, without takeover, if Redis holds foreign data. A mistyped URL must not
-    /// delete that data.
+    /// Throws if another node is mirroring to this target, or if Redis holds other data and takeover is not set. A
+    /// mistyped URL must not delete that data.
     /// </summary>
     private async Task RequireOwnAsync(MirrorMetadata found, CancellationToken cancel)
     {
@@ -70,7 +70,9 @@ internal sealed partial class MirrorSession
         }
     }
 
-    /// <summary>Warns of a server that would drop keys of the mirror instead of refusing new ones.</summary>
+    /// <summary>
+    /// Logs a warning if Redis is configured to evict keys when it is full, instead of rejecting writes.
+    /// </summary>
     private async Task LookForEvictionAsync(CancellationToken cancel)
     {
         var policy = (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).EvictionPolicy;
@@ -96,7 +98,8 @@ internal sealed partial class MirrorSession
             || (isClaimed && (await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)).HasEvicted));
         if (mayBeRemnant)
         {
-            await CatchUpAsync(cancel).ConfigureAwait(false); // A node that still replays its log lacks its own keys.
+            // Catch up first: a node that is still replaying its log would not recognize the keys that it mirrored.
+            await CatchUpAsync(cancel).ConfigureAwait(false);
         }
 
         string? foreign = null;
@@ -126,7 +129,8 @@ internal sealed partial class MirrorSession
     /// <summary>Whether Redis holds a revision of this cluster from which the history can be replayed.</summary>
     private async Task<bool> CanContinueAsync(MirrorMetadata found, CancellationToken cancel)
     {
-        // Also require the local claim: a recreated cluster has the same id, but has not written this mirror.
+        // Also require this node's local record of having written the mirror. A recreated cluster has the same id, but
+        // not that record.
         if (found.Revision == 0 || found.Cluster != ClusterId || !_claim.IsMade())
         {
             return false;

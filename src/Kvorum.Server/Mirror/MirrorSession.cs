@@ -14,9 +14,9 @@ namespace Kvorum.Server.Mirror;
 /// metadata in Redis.
 /// </summary>
 /// <remarks>
-/// It has no queue. The node's watcher holds recent events and reads older ones from the store, so a slow Redis costs
-/// the node nothing. <see cref="MirrorKeys.Session"/> is always under WATCH, so if another writer takes over or the
-/// database is flushed, the next transaction is aborted.
+/// It has no queue of its own. The node's watcher holds recent events and reads older ones from the store, so a slow
+/// Redis does not burden the node. <see cref="MirrorKeys.Session"/> is always under WATCH, so if another writer takes
+/// over or the database is flushed, the next transaction is aborted.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore holds no handle; a watcher may still release it.")]
 internal sealed partial class MirrorSession
@@ -145,7 +145,8 @@ internal sealed partial class MirrorSession
         return true;
     }
 
-    /// <returns>Whether there are changes.</returns>
+    /// <summary>Takes the watcher's pending events.</summary>
+    /// <returns>Whether there were any events.</returns>
     private bool Take(Watcher watcher)
     {
         _events.Clear();
@@ -343,8 +344,8 @@ internal sealed partial class MirrorSession
     }
 
     /// <summary>
-    /// Whether eviction explains a missing session key. Starting over would not help then: a fill that is larger than
-    /// the server's memory would evict the key again.
+    /// Whether the session key is missing because Redis evicted it. The session then continues, since restarting would
+    /// not help: rewriting more data than Redis can hold would evict the key again.
     /// </summary>
     private async Task<bool> WasEvictedAsync(RespValue session, CancellationToken cancel) => session.IsNull
         && await RedisReport.AskAsync(_connection, cancel).ConfigureAwait(false)

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>An immutable status of a mirror. Its counters start with the process.</summary>
+/// <summary>An immutable status of a mirror. Its counters start at zero when the process starts.</summary>
 internal sealed record MirrorStatus(string Target)
 {
     public MirrorState State { get; init; }
@@ -23,7 +23,7 @@ internal sealed record MirrorStatus(string Target)
     /// <summary>The number of keys written by the latest resynchronisation.</summary>
     public long KeysFilled { get; init; }
 
-    /// <summary>Transactions that changed the mirror.</summary>
+    /// <summary>The number of Redis transactions that changed the mirror.</summary>
     public long Batches { get; init; }
 
     /// <summary>The number of completed full resynchronisations.</summary>

@@ -8,7 +8,8 @@ using Kvorum.Protocol.Resp;
 
 namespace Kvorum.Server.Mirror;
 
-/// <param name="Arguments">Byte arrays, strings and integers.</param>
+/// <summary>A Redis command with its arguments.</summary>
+/// <param name="Arguments">Each is a byte array, a string or an integer.</param>
 internal readonly record struct RedisRequest(string Command, params object[] Arguments)
 {
     public RespValue ToValue() => RespValue.OfArray([Bulk(Command), .. Arguments.Select(Bulk)]);
@@ -22,10 +23,15 @@ internal readonly record struct RedisRequest(string Command, params object[] Arg
 }
 
 /// <summary>One connection to a Redis server, for one caller at a time.</summary>
-/// <remarks>It never reconnects: that would drop the mirror's WATCH and hide a restart that lost writes.</remarks>
+/// <remarks>
+/// It never reconnects, because that would drop the mirror's WATCH and could hide a Redis restart that lost writes.
+/// </remarks>
 internal sealed class RedisConnection : IDisposable
 {
-    /// <summary>Each read or write of this size has its own timeout, so a slow link is not a failure.</summary>
+    /// <summary>
+    /// The largest single read or write. Each has its own timeout, so a large transfer on a slow link does not time
+    /// out.
+    /// </summary>
     private const int TransferBytesMax = 64 << 10;
 
     private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -57,8 +63,8 @@ internal sealed class RedisConnection : IDisposable
     }
 
     /// <summary>
-    /// Pipelines requests and returns their responses, errors included. After an exception they may have been applied,
-    /// and the connection is unusable.
+    /// Pipelines requests and returns their responses, including error responses. If it throws, Redis may have executed
+    /// the requests, and the connection is unusable.
     /// </summary>
     public async Task<List<RespValue>> AskAsync(IEnumerable<RedisRequest> requests, CancellationToken cancel)
     {
@@ -136,7 +142,8 @@ internal sealed class RedisConnection : IDisposable
         }
         catch (IOException)
         {
-            // The following read fails too, but may first receive the server's error message.
+            // Ignore the write error. The read that follows fails too, but may first receive the server's error
+            // message.
         }
     }
 

@@ -1,17 +1,22 @@
 namespace Kvorum.Server.Mirror;
 
-/// <summary>The response to INFO. If the user may not run that command, it reports no eviction.</summary>
+/// <summary>
+/// Parses the response to Redis's INFO command. If the user may not run INFO, the properties report no eviction.
+/// </summary>
 internal sealed class RedisReport(string text)
 {
     private readonly string[] _lines = text.Split('\n', StringSplitOptions.TrimEntries);
 
-    /// <summary>Null if the server has no memory limit, or refuses writes at the limit.</summary>
+    /// <summary>
+    /// The server's maxmemory-policy; null if it has no memory limit, or rejects writes at the limit instead of
+    /// evicting.
+    /// </summary>
     public string? EvictionPolicy =>
         Field("maxmemory") != "0" && Field("maxmemory_policy") is not (null or "noeviction") and var policy
             ? UserInputText.Excerpt(policy)
             : null;
 
-    /// <summary>The server has evicted keys, and its policy does not spare those without an expiry.</summary>
+    /// <summary>Whether the server has evicted keys under a policy that can also evict keys without a TTL.</summary>
     public bool HasEvicted => Field("evicted_keys") is not (null or "0")
         && Field("maxmemory_policy")?.StartsWith("volatile", StringComparison.Ordinal) == false;
 

@@ -2,12 +2,12 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Mirror;
 
-/// <summary>The next rows of the store, in key order, as of one revision.</summary>
-/// <param name="Next">Where the page after it begins; null after the last one.</param>
+/// <summary>A page of the store's rows, in key order, as of one revision.</summary>
+/// <param name="Next">The first key of the next page; null if this is the last page.</param>
 internal sealed record StorePage(IReadOnlyList<KeyValue> Rows, byte[]? Next)
 {
-    /// <param name="from">The first key that may be in it.</param>
-    /// <param name="onlyLeased">Leave out rows without a lease.</param>
+    /// <param name="from">The key at which the page starts, inclusive.</param>
+    /// <param name="onlyLeased">Whether to skip rows without a lease.</param>
     public static StorePage Read(IEngineView view, long revision, byte[] from, bool onlyLeased)
     {
         var visitor = new Visitor(onlyLeased);

@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Mirror;
 
 /// <summary>
-/// Checks whether the store's current data is no larger than the revision that a full Redis server holds. The check
-/// scans every row, so it is throttled.
+/// Checks, while Redis is out of memory, whether the store's current data is no larger than at the revision that Redis
+/// holds. If so, a full resynchronisation may fit. The check scans every row, so it is throttled.
 /// </summary>
 internal sealed class StoreSize(IKvorum kvorum, TimeProvider time)
 {

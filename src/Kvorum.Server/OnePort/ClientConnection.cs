@@ -10,7 +10,7 @@ namespace Kvorum.Server.OnePort;
 /// <summary>Wraps a client connection so that a half-close behaves as it does with etcd.</summary>
 /// <remarks>
 /// Kestrel treats a client's FIN as a failure: it drops the response and often resets the connection. Here a client
-/// that half-closes still gets the response to a GET and the end of its watch; any other request is canceled at once,
+/// that half-closes still gets the response to a GET and the end of its watch; any other request is cancelled at once,
 /// and the connection ends with a FIN.
 /// </remarks>
 internal sealed class ClientConnection : ConnectionContext
@@ -67,9 +67,12 @@ internal sealed class ClientConnection : ConnectionContext
 
     public override void Abort(ConnectionAbortedException abortReason)
     {
-        // After a FIN the input stays readable, and Kestrel would parse an unread body as the next request.
+        // Stop Kestrel from reading more requests. After a FIN the input stays readable, and Kestrel would parse an
+        // unread body as the next request.
         Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
-        _inner.Abort(HasClientClosed() ? null! : abortReason); // Null is how Kestrel asks its transport for a FIN.
+
+        // A null reason makes Kestrel's transport close with a FIN instead of a reset.
+        _inner.Abort(HasClientClosed() ? null! : abortReason);
     }
 
     private static async Task RunUntilClosedAsync(HttpContext http, RequestDelegate next)
@@ -77,7 +80,7 @@ internal sealed class ClientConnection : ConnectionContext
         var closed = http.Features.GetRequiredFeature<ClientConnection>()._inner.ConnectionClosed;
         if (http.Request.Path.Value is not ("/v3/watch" or "/v3beta/watch" or "/v3alpha/watch"))
         {
-            // Aborted, so that an empty or partial response cannot pass for a complete one.
+            // Abort the request when the client closes, so that an empty or partial response cannot look complete.
             using var abort = closed.Register(http.Abort);
             await next(http).ConfigureAwait(false);
             return;
@@ -94,7 +97,7 @@ internal sealed class ClientConnection : ConnectionContext
 
     /// <summary>
     /// Whether the client has sent a FIN. It polls the socket, because a reader can see the end of input before the
-    /// token is canceled.
+    /// token is cancelled.
     /// </summary>
     private bool HasClientClosed()
     {

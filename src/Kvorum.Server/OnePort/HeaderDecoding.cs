@@ -11,7 +11,9 @@ namespace Kvorum.Server.OnePort;
 /// </remarks>
 internal static partial class HeaderDecoding
 {
-    /// <summary>The substitute is a reserved name (RFC 6761 §6.4), so <see cref="Origins"/> never trusts it.</summary>
+    /// <summary>
+    /// Replaces an invalid authority with a reserved name (RFC 6761 §6.4), which <see cref="Origins"/> never trusts.
+    /// </summary>
     private static readonly Substituting Authority = new(ValidAuthority, "authority.invalid");
 
     private static readonly Substituting Scheme = new(ValidScheme, Uri.UriSchemeHttp);

@@ -21,7 +21,7 @@ internal static class PrefaceSniffer
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0"u8;
 
     /// <summary>Runs before Kestrel's own handling of a connection.</summary>
-    /// <param name="next">Kestrel.</param>
+    /// <param name="next">Kestrel's HTTP handling.</param>
     /// <param name="firstBytesTimeout">How long a new connection may stay silent before it is closed.</param>
     public static ConnectionDelegate Use(ConnectionDelegate next, TimeSpan firstBytesTimeout, RefusalLog refusals) =>
         connection => SniffAsync(connection, next, firstBytesTimeout, refusals);
@@ -43,7 +43,7 @@ internal static class PrefaceSniffer
         await next(connection).ConfigureAwait(false);
     }
 
-    /// <returns>Null if the connection closes or times out first.</returns>
+    /// <returns>Whether the connection starts with the HTTP/2 preface; null if it closes or times out first.</returns>
     private static async ValueTask<bool?> BeginsWithPrefaceAsync(
         ConnectionContext connection, TimeSpan timeout, RefusalLog refusals)
     {

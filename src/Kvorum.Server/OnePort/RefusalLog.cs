@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.OnePort;
 
 /// <summary>
-/// Logs what the web server refuses before any route sees it, as rate-limited warnings. Kestrel itself reports most of
-/// it at debug level only.
+/// Logs the requests and connections that Kestrel rejects before any route sees them, as rate-limited warnings. Kestrel
+/// itself reports most of them only at debug level.
 /// </summary>
 internal sealed class RefusalLog(ILogger logger, TimeProvider time)
 {
@@ -13,7 +13,8 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
     private readonly LogThrottle _reasons = new(time);
 
     /// <summary>
-    /// Whether a category reports rejections at debug level. These two log nothing for valid requests.
+    /// Whether a Kestrel log category must be enabled at debug level, because it reports rejections there. These two
+    /// categories log nothing for valid requests.
     /// </summary>
     public static bool NeedsDebug(string category) =>
         category is "Microsoft.AspNetCore.Server.Kestrel.BadRequests" or "Microsoft.AspNetCore.Server.Kestrel.Http2";
@@ -23,13 +24,13 @@ internal sealed class RefusalLog(ILogger logger, TimeProvider time)
     {
         var reason = id.Name switch
         {
-            // The client left in the middle of a streamed request, which is how watches end.
+            // Not a rejection: the client disconnected during a streamed request, which is how watches end.
             "ConnectionBadRequest" when error?.Message == "Unexpected end of request content." => null,
             "ConnectionBadRequest" when error?.Message.Split(':') is ["Invalid request header", ..] =>
                 "Invalid request header", // The rest quotes the header, which may hold credentials.
             "Http2StreamResetAbort" when Argument(state, 1) is "INTERNAL_ERROR" or "NO_ERROR" or "CANCEL" => null,
 
-            // A client's window update can follow its cancellation of the same stream.
+            // Not a rejection: a client's window update can arrive after it has cancelled the same stream.
             "Http2StreamError" when error?.Message.Contains("(STREAM_CLOSED)", StringComparison.Ordinal) is true =>
                 null,
             "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "Http2StreamResetAbort"

@@ -7,15 +7,17 @@ namespace Kvorum.Server.OnePort;
 /// <remarks>
 /// A window update that races with the last write of a response queues the stream's writer once more. Kestrel drops
 /// that entry, but leaves the writer marked as queued, also for the next request that uses it. That request is never
-/// queued, so not even its headers are sent (https://github.com/dotnet/aspnetcore/issues/53736). No public interface
-/// reaches the mark or the pool.
+/// queued, so not even its headers are sent (https://github.com/dotnet/aspnetcore/issues/53736). No public API can
+/// reset that flag or disable the pool, so this class clears the private field.
 /// </remarks>
 internal static class ReusedStream
 {
     private const string Namespace = "Microsoft.AspNetCore.Server.Kestrel.Core.Internal.";
     private const string Assembly = ", Microsoft.AspNetCore.Server.Kestrel.Core";
 
-    /// <summary>Must run before anything is written to the response.</summary>
+    /// <summary>
+    /// The request middleware that clears the stale flag. It must run before anything is written to the response.
+    /// </summary>
     public static RequestDelegate Repair(RequestDelegate next)
     {
         var isKnownKestrel = true;
@@ -30,7 +32,8 @@ internal static class ReusedStream
                 }
                 catch (Exception e) when (e is MissingMemberException or TypeLoadException or InvalidCastException)
                 {
-                    Volatile.Write(ref isKnownKestrel, false); // An embedding application may use a later Kestrel.
+                    // An embedding application may use a later Kestrel without these members. Stop trying.
+                    Volatile.Write(ref isKnownKestrel, false);
                 }
             }
 

@@ -18,7 +18,7 @@ internal static class SchemeSniffer
         }
     };
 
-    /// <returns>Null if the connection ends or stays silent.</returns>
+    /// <returns>The connection's first byte, unconsumed; null if the connection closes or times out first.</returns>
     private static async Task<byte?> PeekAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;

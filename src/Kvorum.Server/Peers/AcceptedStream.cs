@@ -50,7 +50,7 @@ internal sealed class AcceptedStream(ConnectionContext connection) : Stream
 
     public override void Flush()
     {
-        // Every write is flushed.
+        // Nothing to do: WriteAsync already flushes.
     }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();

@@ -1,46 +1,58 @@
 namespace Kvorum.Server;
 
-/// <summary>Why a node asks who runs at an address.</summary>
+/// <summary>Why this node probes an address to find out which node runs there.</summary>
 internal enum ContactReason
 {
-    /// <summary>The node advertises it, but cannot tell that it leads to itself.</summary>
+    /// <summary>This node advertises the address, but cannot be sure that it leads to this process.</summary>
     OwnAddress,
 
-    /// <summary>The node had it at its last start.</summary>
+    /// <summary>This node had the address at its previous start.</summary>
     LastAddress,
 
-    /// <summary>A present member has it.</summary>
+    /// <summary>The address belongs to a current member.</summary>
     Member,
 
-    /// <summary>The settings, or the cluster whose data this one began with, have a member there.</summary>
+    /// <summary>
+    /// The address belongs to a member in the settings, or in the cluster from which this one was restored or forced.
+    /// </summary>
     Expected,
 
-    /// <summary>A member is connected there to another process with this node's id.</summary>
+    /// <summary>A member has reported that another process with this node's id runs at the address.</summary>
     Duplicate,
 
-    /// <summary>The member there says that this node was removed.</summary>
+    /// <summary>The member at the address has reported that this node was removed.</summary>
     Removal,
 
     /// <summary>A node with this cluster's id responds at a member's address, but does not know this node.</summary>
     Stranger,
 
-    /// <summary>The member there has a data directory of another history with the same ids.</summary>
+    /// <summary>
+    /// The node at the address has the expected ids, but its data directory belongs to a different cluster that was
+    /// created with the same settings.
+    /// </summary>
     ForeignDirectory,
 
-    /// <summary>A node with this cluster's id has called from there, although this node is the only member.</summary>
+    /// <summary>
+    /// A node with this cluster's id has connected and announced the address, although this node is the only member.
+    /// </summary>
     Caller,
 }
 
-/// <summary>A peer URL to ask, with the name and id that are expected there.</summary>
+/// <summary>A peer URL to probe, with the name and id of the node that is expected there.</summary>
 internal sealed record Contact(ContactReason Reason, string Name, ulong Node, Uri Url)
 {
-    /// <summary>What the node there has claimed in response to this node's own dial.</summary>
+    /// <summary>
+    /// The claim to have replaced this cluster, if the node at the URL made one when it refused this node's dial.
+    /// </summary>
     public ReplacementClaim? Claim { get; init; }
 
-    /// <summary>Equal for two refusals with the same cause.</summary>
+    /// <summary>Identifies repeats: two refused handshakes with the same cause have equal keys.</summary>
     public (ContactReason, Uri, ulong?) Key => (Reason, Url, Claim?.Cluster);
 
-    /// <summary>Returns why a refusal within one cluster id may indicate a second history; null if it cannot.</summary>
+    /// <summary>
+    /// Returns the reason to probe a peer after a refused handshake, if the verdict suggests that two separate clusters
+    /// share this cluster id; otherwise null.
+    /// </summary>
     public static ContactReason? ReasonFor(PeerVerdict? verdict) => verdict switch
     {
         PeerVerdict.Foreign => ContactReason.ForeignDirectory,
@@ -48,7 +60,7 @@ internal sealed record Contact(ContactReason Reason, string Name, ulong Node, Ur
         _ => null,
     };
 
-    /// <summary>Skips the members without a URL.</summary>
+    /// <summary>Returns a contact for each member that has a peer URL.</summary>
     public static IEnumerable<Contact> Of(ContactReason reason, IEnumerable<ServerMember> members) => members
         .Select(member => member.PeerUrl is { } url ? new Contact(reason, member.Name, member.Node, url) : null)
         .OfType<Contact>();

@@ -2,9 +2,13 @@ using System.Text;
 
 namespace Kvorum.Server;
 
-/// <summary>What a handshake says about the speaker's directory (docs/formats.md, "Foreign directories").</summary>
-/// <param name="PeerUrl">Where the speaker can be called back; null from releases up to 0.5.</param>
-/// <param name="Incarnations">The speaker's own, and those of the peers it has met; empty from those releases.</param>
+/// <summary>
+/// The handshake line that describes the sender's data directory (docs/formats.md, "Foreign directories").
+/// </summary>
+/// <param name="PeerUrl">The URL at which the sender can be dialled; null from releases up to 0.5.</param>
+/// <param name="Incarnations">
+/// The ids of the sender's data directory and of those of the peers it has connected to; empty from releases up to 0.5.
+/// </param>
 internal sealed record DirectoryLine(Uri? PeerUrl, IReadOnlyList<ulong> Incarnations)
 {
     private const string Prefix = "\ndirectory ";

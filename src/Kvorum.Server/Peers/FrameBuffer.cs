@@ -33,7 +33,7 @@ internal sealed class FrameBuffer
         return true;
     }
 
-    /// <summary>Takes all gathered bytes; they stay valid until the next call.</summary>
+    /// <summary>Removes and returns all buffered bytes. The result stays valid until the next call.</summary>
     public ReadOnlyMemory<byte> Take()
     {
         var count = _count;

@@ -3,15 +3,16 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// What this node says about itself in handshakes, and the refusals that call its identity into question. Thread-safe.
+/// Supplies this node's identity for peer handshakes, and collects the refused handshakes which suggest that the node
+/// is duplicated, removed or replaced. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A node only believes the response to its own call. So the sender has passed the same check of its certificate as a
-/// member. An incoming call can at most make this node call back.
+/// A node trusts only responses to connections that it dialled, because the responder has then passed the same
+/// certificate check as a member. An incoming connection can at most cause this node to dial back.
 /// </remarks>
 internal sealed class IdentityExchange(ServerOptions options, MemberMetadata note)
 {
-    /// <summary>Ends the reason of a refusal if the caller's removal is committed.</summary>
+    /// <summary>Appended to the reason of a refusal if the dialler's removal from the cluster is committed.</summary>
     public const string RemovedLine = "\nremoved";
 
     /// <summary>Precedes the URL of the other process in <see cref="PeerVerdict.Duplicate"/>.</summary>
@@ -21,7 +22,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     private readonly ulong _process = Math.Max(1, (ulong)Random.Shared.NextInt64());
     private readonly SplitRecord _splits = new(options.DataPath);
 
-    /// <summary>The latest refusal by each member, since they were last taken.</summary>
+    /// <summary>The latest refusal for each node id since the last call of <c>TakeRefusals</c>.</summary>
     private readonly Dictionary<ulong, Contact> _refusals = [];
     private Contact[] _taken = [];
     private TaskCompletionSource _news = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -37,18 +38,19 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     /// <summary>This node's status; null until it is open.</summary>
     public Func<NodeStatus?> Status { get; set; } = () => null;
 
-    /// <summary>Whether a first dial of every member has ended.</summary>
+    /// <summary>Returns whether the first dial of every member has finished, successfully or not.</summary>
     public Func<bool> HasDialledAll { get; set; } = () => false;
 
     public ProcessLine Line => new(_process, Observe(Status()), _splits.Clusters);
 
     public Uri PeerUrl { get; } = MemberUrl.OwnPeerUrl(options);
 
-    /// <summary>The reason without the lines for programs.</summary>
+    /// <summary>Returns the first line of a refusal's reason, without the machine-readable lines that follow.</summary>
     public static string TextOf(string reason) => reason.Split('\n')[0];
 
     /// <summary>
-    /// A leader counts only once every member could have objected. Otherwise former members could outrun a claim.
+    /// Records that this process has seen a working cluster, once it has a leader and has dialled every member. Without
+    /// waiting for the dials, members of a replaced cluster could elect a leader before they learn of the replacement.
     /// </summary>
     /// <returns><see cref="ProcessLine.HasWorked"/>.</returns>
     public bool Observe(NodeStatus? status)
@@ -61,11 +63,16 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         return _hasWorked;
     }
 
-    /// <summary>The last other cluster that has called this node since the previous time; null for none.</summary>
+    /// <summary>
+    /// Returns and clears the cluster id of the last node outside this cluster that dialled this node; null if there
+    /// was none.
+    /// </summary>
     public ulong? TakeForeignCaller() => Interlocked.Exchange(ref _foreignCluster, 0) is not 0 and var id ? id : null;
 
-    /// <summary>Responds to a caller of another cluster.</summary>
-    /// <returns>Null if this cluster does not claim to have replaced it.</returns>
+    /// <summary>
+    /// Builds the response to a dialler from another cluster, if this cluster claims to have replaced that one.
+    /// </summary>
+    /// <returns>Null if this cluster makes no such claim.</returns>
     public (PeerVerdict Verdict, string Reason)? RespondToOtherCluster(in PeerHello caller)
     {
         Volatile.Write(ref _foreignCluster, caller.ClusterId);
@@ -78,7 +85,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
                 : null;
     }
 
-    /// <summary>Has a stranger with this cluster's id called back, if this node is its cluster's only member.</summary>
+    /// <summary>
+    /// If this node is its cluster's only member, schedules a probe of a refused dialler that has the same cluster id.
+    /// </summary>
     public void OnCallerRefused(in ReceivedHello caller, PeerVerdict verdict)
     {
         var node = caller.Hello.Node;
@@ -90,7 +99,7 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
 
         Volatile.Write(ref _foreignCluster, caller.Hello.ClusterId);
 
-        // A node with peer TLS does not believe a response in clear text.
+        // A node with peer TLS does not probe a plaintext URL, because it could not trust the response.
         if (caller.Directory.PeerUrl is { } url && (url.Scheme, PeerUrl.Scheme) is not ("http", "https"))
         {
             var name = node.ToString("x16", null);
@@ -98,16 +107,18 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         }
     }
 
-    /// <summary>Notes the refusal of a dial to the URL that the membership lists.</summary>
-    /// <param name="hasMet">This directory has met the member, so its URL was not mistyped.</param>
-    /// <param name="hasConnected">This process has been connected to the member.</param>
+    /// <summary>Records that a peer refused a dial to the URL that the membership lists for it.</summary>
+    /// <param name="hasMet">
+    /// Whether this node has ever connected to the member, which shows that its URL is not mistyped.
+    /// </param>
+    /// <param name="hasConnected">Whether this process has connected to the member since it started.</param>
     public void OnDialRefused(ServerMember peer, Uri url, PeerRefusedException refusal, bool hasMet, bool hasConnected)
     {
         var (reason, status) = (refusal.Reason, Status());
         var contact = new Contact(ContactReason.Member, peer.Name, peer.Node, url);
         switch (refusal.Verdict)
         {
-            // A leader still calls a member for a while to tell it of its removal.
+            // Ignore removed members, which a leader keeps dialling for a while to notify them of their removal.
             case PeerVerdict.OtherCluster or PeerVerdict.Replaced
                 when status?.RemovedMembers.Contains(peer.Node) != true:
                 Add(peer, contact with { Claim = hasMet ? ReplacementClaim.Parse(reason) : null });
@@ -117,7 +128,9 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
                 Add(peer, new(ContactReason.Duplicate, note.Name, note.Node, other));
                 break;
 
-            // Removed members that return together are a majority of the membership that they remember.
+            // A removed node stops at once unless it has seen a working cluster. It must not wait to find itself
+            // without a leader, because removed members that restart together can be a majority of their outdated
+            // membership.
             case PeerVerdict.NotAMember when !hasConnected && reason.EndsWith(RemovedLine, StringComparison.Ordinal):
                 if (Observe(status))
                 {
@@ -136,7 +149,10 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         }
     }
 
-    /// <returns>The refusals since the last call, and a task that completes at the next one of another kind.</returns>
+    /// <returns>
+    /// The refusals since the last call, whether serving is suspended, and a task that completes when a refusal arrives
+    /// that differs from those returned.
+    /// </returns>
     public (Contact[] Refusals, bool IsSuspended, Task News) TakeRefusals()
     {
         lock (_lock)
@@ -147,8 +163,11 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
         }
     }
 
-    /// <summary>A node that has not worked serves nothing from the first claim until <see cref="Resume"/>.</summary>
-    /// <param name="suspend">Is called with each change, under a lock.</param>
+    /// <summary>
+    /// Registers the callback that suspends serving. A process that has not yet seen a working cluster is suspended
+    /// from the first claim that its cluster was replaced until <see cref="Resume"/>.
+    /// </summary>
+    /// <param name="suspend">Called under a lock, with the current state and then with each change.</param>
     public void OnSuspended(Action<bool> suspend)
     {
         lock (_lock)

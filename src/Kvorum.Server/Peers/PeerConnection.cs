@@ -86,17 +86,18 @@ internal sealed class PeerConnection
 
         try
         {
-            Socket.Shutdown(SocketShutdown.Both); // Ends the reader's wait.
+            Socket.Shutdown(SocketShutdown.Both); // Unblocks the reader thread.
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // It is closed already.
+            // The socket is already closed.
         }
 
         base.Abort(abortReason);
     }
 
-    // The base class would dispose the token that its Abort cancels later.
+    // The base method is not called, because it would dispose the token source that the base Abort cancels
+    // asynchronously.
 #pragma warning disable CA2215
     public override ValueTask DisposeAsync()
 #pragma warning restore CA2215
@@ -142,7 +143,8 @@ internal sealed class PeerConnection
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException or OutOfMemoryException)
         {
-            // Reset, timed out, aborted or without a buffer: the input ends, and the peer dials again.
+            // The connection was reset, timed out or was aborted, or no buffer could be allocated. The input ends, and
+            // the peer dials again.
         }
 
         writer.Complete();
@@ -163,7 +165,7 @@ internal sealed class PeerConnection
 
         protected override void Dispose(bool disposing)
         {
-            // It owns nothing.
+            // Nothing to dispose: the blocks belong to the shared pool.
         }
     }
 

@@ -5,13 +5,16 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The peer was reached and said no, or was not who it should be.</summary>
-/// <param name="verdict">The peer's verdict; null if this node refused a peer that is not foreign.</param>
+/// <summary>The peer was reached, but it refused this node or this node refused it.</summary>
+/// <param name="verdict">
+/// The peer's verdict. If this node refused the peer, it is <c>Foreign</c> for a data directory of another cluster, and
+/// otherwise null.
+/// </param>
 internal sealed class PeerRefusedException(string message, PeerVerdict? verdict = null) : Exception(message)
 {
     public PeerVerdict? Verdict { get; } = verdict;
 
-    /// <summary>The peer's text, with its lines for programs.</summary>
+    /// <summary>The peer's full reason, including its machine-readable lines.</summary>
     public string Reason { get; init; } = "";
 }
 
@@ -22,8 +25,10 @@ internal sealed record DialledPeer(Socket Socket, Stream Stream, PipeReader Inpu
 /// <summary>One attempt to reach a peer: the dialler's half of the handshake.</summary>
 internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions own, PeerGate gate)
 {
-    /// <summary>Connects, says <paramref name="speaker"/>, and judges who answers.</summary>
-    /// <exception cref="PeerRefusedException">One of the two refused the other.</exception>
+    /// <summary>
+    /// Connects, sends this node's encoded hello (<paramref name="speaker"/>), and validates the response.
+    /// </summary>
+    /// <exception cref="PeerRefusedException">The peer refused this node, or this node refused the peer.</exception>
     public async Task<DialledPeer> ConnectAsync(byte[] speaker, CancellationToken cancel)
     {
         var (socket, address) = SocketUrl.ForDialing(url);
@@ -48,7 +53,8 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
                 await secure.DisposeAsync().ConfigureAwait(false);
                 if (error is IOException)
                 {
-                    // In TLS 1.3 the dialler is through before its certificate is judged, and is not told the verdict.
+                    // In TLS 1.3 the client's handshake completes before the server checks the client's certificate, so
+                    // a rejected certificate shows up here only as an I/O error.
                     throw new IOException(
                         $"{error.Message}; if it refused this node's certificate, see its log", error);
                 }
@@ -105,7 +111,7 @@ internal sealed class PeerDial(ServerMember peer, Uri url, PeerTransportOptions 
             throw new PeerRefusedException($"this node refused it: {PeerHandshake.ForeignText}", PeerVerdict.Foreign);
         }
 
-        // The gate may write to disk, so it gets a thread of its own for the moment.
+        // The gate may block on a disk write, so call it on another thread.
         if (await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false) is { } refusal)
         {
             throw new PeerRefusedException($"this node refused it: {refusal}");

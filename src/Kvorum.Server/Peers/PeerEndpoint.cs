@@ -17,7 +17,7 @@ internal sealed class PeerEndpoint(PeerTransport transport, ConnectionDelegate h
         {
             // The peer disconnected, and its link has already been notified.
         }
-#pragma warning disable CA1031 // Whatever one connection does must not take the listener down.
+#pragma warning disable CA1031 // An error on one connection must not stop the listener.
         catch (Exception error)
 #pragma warning restore CA1031
         {

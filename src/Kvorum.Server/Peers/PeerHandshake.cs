@@ -4,10 +4,12 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>What came in the place of a speaker.</summary>
-/// <param name="Error">Null when a whole, undamaged speaker came.</param>
-/// <param name="ErrorVerdict">The verdict an error deserves.</param>
-/// <param name="IsPeer">It began like a peer, so that a refusal will be understood.</param>
+/// <summary>The result of reading a peer's hello and the text that follows it.</summary>
+/// <param name="Error">Null if the hello and its text were intact.</param>
+/// <param name="ErrorVerdict">The verdict to respond with if there is an error.</param>
+/// <param name="IsPeer">
+/// Whether the input began with the peer protocol's magic bytes, so that the sender can parse a refusal.
+/// </param>
 internal readonly record struct ReceivedHello(
     PeerHello Hello, string ClientUrls, string? Error, PeerVerdict ErrorVerdict, bool IsPeer)
 {
@@ -22,19 +24,20 @@ internal readonly record struct ReceivedHello(
         new(default, "", error, verdict, isPeer);
 }
 
-/// <summary>Reading and examining hellos; the same on both ends.</summary>
+/// <summary>Reads and validates hellos. Both the dialler and the listener use it.</summary>
 internal static class PeerHandshake
 {
-    /// <summary>The reason of <see cref="PeerVerdict.Foreign"/>.</summary>
+    /// <summary>The reason text that accompanies <see cref="PeerVerdict.Foreign"/>.</summary>
     public const string ForeignText =
         "the two data directories belong to different clusters that were created with the same settings";
 
     /// <summary>
-    /// What somebody says who is no node yet and asks who is there: zeros. The answer is an introduction.
+    /// The all-zero hello, which asks a node for its identity without opening a peer link. The node responds with
+    /// <see cref="PeerVerdict.Introduction"/>.
     /// </summary>
     public static PeerHello WhoIsThere => default;
 
-    /// <summary>Reads a hello and the client URLs behind it.</summary>
+    /// <summary>Reads a hello and the text block after it, which holds the client URLs and optional lines.</summary>
     /// <exception cref="IOException">The other end closed the connection.</exception>
     public static async ValueTask<ReceivedHello> ReadSpeakerAsync(PipeReader input, CancellationToken cancel)
     {
@@ -96,7 +99,10 @@ internal static class PeerHandshake
         return bytes;
     }
 
-    /// <summary>Whether the speaker may talk to this node at all; what the gate then judges is its directory.</summary>
+    /// <summary>
+    /// Checks the cluster id and the node ids in a hello. <c>PeerGate</c> checks the sender's data directory
+    /// afterwards.
+    /// </summary>
     public static (PeerVerdict Verdict, string Reason) Examine(in PeerHello hello, PeerTransportOptions own)
     {
         if (hello.ClusterId != own.ClusterId)

@@ -53,7 +53,7 @@ internal sealed class PeerIncoming(
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or ObjectDisposedException)
         {
-            // Reset by the peer, aborted for a newer connection, or this node stops.
+            // The peer reset the connection, a newer connection replaced it, or this node is stopping.
         }
     }
 }

@@ -12,7 +12,9 @@ internal sealed partial class PeerLink
     /// <summary>Released when this node can send to the peer but may have no incoming connection from it.</summary>
     private readonly SemaphoreSlim _mayNeedReverse = new(0);
 
-    /// <summary>The peer has asked for a reverse connection since it last connected, so it is listening.</summary>
+    /// <summary>
+    /// Whether the peer has requested a reverse connection since it last connected, which shows that its port is open.
+    /// </summary>
     private volatile bool _wasAsked;
 
     /// <summary>Whether a dial has failed since the peer asked for a reverse connection.</summary>
@@ -86,7 +88,7 @@ internal sealed partial class PeerLink
         }
     }
 
-    /// <summary>Where to open a reverse connection; null if none is needed or possible.</summary>
+    /// <summary>Returns the URL to dial for a reverse connection; null if none is needed or possible.</summary>
     private Uri? ReverseUrl() => !_hasIncoming && _outgoing is { OffersReverse: true } outgoing ? outgoing.Url : null;
 
     /// <returns>False if the connection was not established.</returns>

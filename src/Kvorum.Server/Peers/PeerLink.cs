@@ -26,7 +26,8 @@ internal sealed partial class PeerLink
     private volatile PeerOutgoing? _outgoing;
 
     /// <summary>
-    /// A URL to which the peer may have moved. It is dialled in turn with the membership's URL until that one works.
+    /// A URL to which the peer may have moved. Dials alternate between it and the membership's URL until the
+    /// membership's URL works.
     /// </summary>
     private volatile Uri? _suggestedUrl;
     private Uri? _configuredUrl;
@@ -64,7 +65,9 @@ internal sealed partial class PeerLink
     /// <summary>Whether the peer's last response to a dial was that this node is not a member.</summary>
     public bool IsRefusedAsStranger => _isRefusedAsStranger;
 
-    /// <summary>In its last response the peer offered no reverse connections, so it runs release 0.1 or 0.2.</summary>
+    /// <summary>
+    /// Whether the peer runs release 0.1 or 0.2, judging by its last response, which offered no reverse connections.
+    /// </summary>
     public bool IsOfOldRelease { get; private set; }
 
     /// <summary>The URL at which the peer is connected, or else the membership's.</summary>
@@ -92,7 +95,8 @@ internal sealed partial class PeerLink
     public void Reset() => _outgoing?.Abort();
 
     /// <summary>
-    /// Returns the URL at which this peer is connected, if another process than the caller runs there; otherwise null.
+    /// Detects a duplicate of the peer. Returns the URL of the outgoing connection if it leads to a different process
+    /// from the one that has just dialled this node (<paramref name="caller"/>); otherwise null.
     /// </summary>
     public Uri? UrlOfOtherProcess(ProcessLine caller) =>
         _outgoing?.Url is { } url && _dialledProcess.Id is not 0 and var id && caller.Id != 0 && caller.Id != id
@@ -226,7 +230,7 @@ internal sealed partial class PeerLink
 
             Refusals.Forget();
             SetIncoming(incoming, true, gate);
-            _nudge.Release(); // The peer is there: dial now rather than after the back-off.
+            _nudge.Release(); // The peer is up, so dial it without waiting for the back-off.
             await incoming.RunAsync(_stop.Token).ConfigureAwait(false);
         }
         finally
@@ -237,8 +241,9 @@ internal sealed partial class PeerLink
     }
 
     /// <summary>
-    /// Closes a connection if the peer already serves its new scheme. A scheme is announced before the restart that
-    /// enables it, so until then the connection stays.
+    /// Closes a connection after the peer's URL has changed between http and https, but only if the new URL already
+    /// works. A peer announces its new scheme before the restart that enables it, and until then the old connection
+    /// must stay.
     /// </summary>
     private async Task CloseIfServedAsync(PeerOutgoing dialled, Uri url)
     {

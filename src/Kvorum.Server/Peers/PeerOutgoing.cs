@@ -57,7 +57,8 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException or OperationCanceledException)
         {
-            // Reset, closed by a failed write, or this node stops: all of them end the connection.
+            // The connection was reset or closed by a failed write, or this node is stopping. In each case it has
+            // ended.
         }
     }
 
@@ -73,7 +74,7 @@ internal sealed class PeerOutgoing(Socket socket, Stream stream, Uri? url) : ITh
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // It is closed already.
+            // The socket is already closed.
         }
 
         Dispose();

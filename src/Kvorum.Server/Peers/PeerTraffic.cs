@@ -11,7 +11,7 @@ internal sealed class PeerTraffic
 
     public long BytesReceived => Volatile.Read(ref _bytesReceived);
 
-    /// <summary>Outgoing frames that found no connection or a full buffer.</summary>
+    /// <summary>The outgoing frames that were dropped because there was no connection or its buffer was full.</summary>
     public long FramesDropped => Volatile.Read(ref _framesDropped);
 
     public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);

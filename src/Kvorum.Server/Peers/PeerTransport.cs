@@ -6,9 +6,10 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Frames over TCP: dials every peer once to speak, and hears each through the connection that peer dialled.
+/// Exchanges frames with peers over TCP. This node sends on a connection that it dials to each peer, and receives on
+/// the connection that the peer dials.
 /// </summary>
-#pragma warning disable CA1001 // The field holds nothing outside the heap as long as no wait handle is asked for.
+#pragma warning disable CA1001 // The field holds no unmanaged resource unless a wait handle is requested.
 internal sealed class PeerTransport : ITransport
 #pragma warning restore CA1001
 {
@@ -22,10 +23,15 @@ internal sealed class PeerTransport : ITransport
     private readonly List<Task> _retiring = [];
     private readonly string _clientUrls;
 
-    /// <summary>Replaced as a whole when the peers change: who sends a frame takes no lock.</summary>
+    /// <summary>
+    /// The link to each peer. The dictionary is replaced rather than modified, so senders need no lock.
+    /// </summary>
     private volatile Dictionary<ulong, PeerLink> _links = [];
 
-    /// <summary>Nodes the gate let in that are not among the peers: heard, never dialled. Under the lock.</summary>
+    /// <summary>
+    /// Links to nodes that the gate accepted although they are not in the peer list. This node receives from them but
+    /// never dials them. Guarded by <c>_peersLock</c>.
+    /// </summary>
     private readonly Dictionary<ulong, PeerLink> _guests = [];
     private volatile PeerGate? _gate;
     private int _pendingHandshakes;
@@ -47,18 +53,21 @@ internal sealed class PeerTransport : ITransport
 
     public PeerTransportOptions Options => _options;
 
-    /// <summary>A node dials before its port is open. Until then, peers that fail to dial back just wait.</summary>
+    /// <summary>
+    /// Whether the peer port is open. A node starts dialling before then, but requests no reverse connections, because
+    /// peers cannot be expected to reach it yet.
+    /// </summary>
     public bool IsListening { get; set; }
 
     public JobRunner Jobs { get; }
 
     public CancellationToken Stopping => _stop.Token;
 
-    /// <summary>Frames that found no connection or a full buffer.</summary>
+    /// <summary>The outgoing frames that were dropped because there was no connection or its buffer was full.</summary>
     public long FramesDropped =>
         Interlocked.Read(ref _retiredFramesDropped) + _links.Values.Sum(link => link.Traffic.FramesDropped);
 
-    /// <summary>Bytes of all frames that were given to a connection.</summary>
+    /// <summary>The total size of the frames that were queued on a connection.</summary>
     public long BytesSent =>
         Interlocked.Read(ref _retiredBytesSent) + _links.Values.Sum(link => link.Traffic.BytesSent);
 
@@ -70,7 +79,7 @@ internal sealed class PeerTransport : ITransport
 
     public bool HasDialledAll => _links.Values.All(link => link.WasDialled);
 
-    /// <summary>This node's half of a handshake.</summary>
+    /// <summary>Encodes this node's half of a handshake: its hello and the text block that follows.</summary>
     public byte[] SpeakerTo(PeerGate gate, ulong peer, bool isReverse = false) => PeerWire.EncodeSpeaker(
         gate.HelloTo(peer), _clientUrls, isReverse, _options.Identity?.Line,
         _options.Identity is { } identity ? new DirectoryLine(identity.PeerUrl, gate.Incarnations()) : null);
@@ -79,15 +88,16 @@ internal sealed class PeerTransport : ITransport
     public IReadOnlyList<string> ClientUrlsOf(ulong peer) =>
         _links.TryGetValue(peer, out var link) ? link.ClientUrls : [];
 
-    /// <summary>Where the peer listens; null when nobody has told.</summary>
+    /// <summary>Returns the peer's URL; null if it is unknown.</summary>
     public Uri? PeerUrlOf(ulong peer) => _links.TryGetValue(peer, out var link) ? link.PeerUrl : null;
 
-    /// <summary>Some peer runs release 0.1 or 0.2, and so sends only on connections that it dials.</summary>
+    /// <summary>Whether any peer runs release 0.1 or 0.2, which sends only on connections that it dials.</summary>
     public bool HasOldPeer() => _links.Values.Any(link => link.IsOfOldRelease);
 
     /// <summary>
-    /// The peers that say this node is no member, when they are a majority of the others and nobody speaks with it;
-    /// else nobody. A moment may deceive: a peer may not have heard yet of a node just added.
+    /// Returns the names of the peers that reject this node as a non-member, if they are a majority of the peers and no
+    /// link is up; otherwise an empty list. The result can be transient, because peers may not yet know of a new
+    /// member.
     /// </summary>
     public IReadOnlyList<string> ThoseWhoDisownThisNode()
     {
@@ -209,7 +219,7 @@ internal sealed class PeerTransport : ITransport
     }
 
     /// <summary>The listener's half of the handshake.</summary>
-    /// <returns>What serves the connection from here on; null when it must be closed.</returns>
+    /// <returns>The function that serves the connection after the handshake; null if it must be closed.</returns>
     private async Task<Func<Task>?> GreetAsync(ConnectionContext connection, string from, ConnectionDelegate http)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token, connection.ConnectionClosed);
@@ -257,7 +267,7 @@ internal sealed class PeerTransport : ITransport
         }
         catch (IOException)
         {
-            // Closed in the middle of the handshake: the dialler will come again or not.
+            // The connection was closed during the handshake. It is up to the dialler to retry.
         }
 
         return null;
@@ -276,7 +286,8 @@ internal sealed class PeerTransport : ITransport
             return null;
         }
 
-        var (gate, output) = (_gate!, connection.Transport.Output); // Judged, so started.
+        // The gate is not null, because it has just accepted the hello.
+        var (gate, output) = (_gate!, connection.Transport.Output);
         if (received.IsReverse && !link.TryAcceptReverse())
         {
             var refusal = PeerWire.EncodeResponse(
@@ -311,7 +322,7 @@ internal sealed class PeerTransport : ITransport
         }
         catch (IOException)
         {
-            // The caller went away.
+            // The other end disconnected.
         }
         finally
         {
@@ -343,7 +354,8 @@ internal sealed class PeerTransport : ITransport
             return (verdict, reason);
         }
 
-        // Before the gate, which would take an older copy of a directory for a loss, and withdraw the member's vote.
+        // Check for a duplicate process before calling the gate. The gate would mistake an older copy of the member's
+        // directory for data loss, and withdraw the member's right to vote.
         if (_links.GetValueOrDefault(received.Hello.Node) is { } link
             && link.UrlOfOtherProcess(received.Process) is { } url)
         {
@@ -357,14 +369,15 @@ internal sealed class PeerTransport : ITransport
             return (PeerVerdict.Foreign, PeerHandshake.ForeignText);
         }
 
-        // The gate may write to disk, so it gets a thread of its own for the moment.
+        // The gate may block on a disk write, so call it on another thread.
         var refusal = await Task.Run(() => gate.Judge(received.Hello)).ConfigureAwait(false);
         if (refusal is null)
         {
             return (PeerVerdict.Welcome, "");
         }
 
-        // Only the node knows whether a removal is committed: a link also ends for other reasons.
+        // Use the gate's reason to tell whether the peer's removal is committed. A missing link does not prove that,
+        // because links also end for other reasons.
         var isRemoved = refusal.Contains(PeerIncarnationStore.RemovedText, StringComparison.Ordinal);
         var removed = isRemoved ? IdentityExchange.RemovedLine : "";
         return _links.ContainsKey(received.Hello.Node)
@@ -383,7 +396,10 @@ internal sealed class PeerTransport : ITransport
         }
     }
 
-    /// <summary>The peer's link, or that of a guest the gate has let in; null when there are too many guests.</summary>
+    /// <summary>
+    /// Returns the peer's link. For an accepted node that is not in the peer list (a guest), it creates one, or returns
+    /// null if there are too many guests.
+    /// </summary>
     private PeerLink? LinkOf(ulong node)
     {
         lock (_peersLock)
@@ -405,7 +421,9 @@ internal sealed class PeerTransport : ITransport
         }
     }
 
-    /// <summary>What a list does not tell of a member, it keeps as it was.</summary>
+    /// <summary>
+    /// Converts a member's address. If its name or URL is missing, the previously known value is kept.
+    /// </summary>
     private ServerMember MemberOf(MemberAddress peer, Dictionary<ulong, PeerLink> known)
     {
         var before = known.TryGetValue(peer.Node, out var link)
@@ -442,7 +460,8 @@ internal sealed class PeerTransport : ITransport
             _links = links;
             _retiring.RemoveAll(task => task.IsCompleted);
 
-            // Guests dial again and are judged by what is known now.
+            // Disconnect the nodes that were not in the old peer list. They dial again and are checked against the new
+            // membership.
             _retiring.AddRange(_guests.Values.Select(guest => guest.RetireAsync(_gate)));
             _guests.Clear();
             foreach (var (node, link) in before.Where(pair => !links.ContainsKey(pair.Key)))

@@ -7,7 +7,9 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server;
 
-/// <summary>A listener's answer to a hello; the numbers are on the wire and never reused (docs/formats.md).</summary>
+/// <summary>
+/// A listener's response to a hello. The numbers go on the wire and are never reused (docs/formats.md).
+/// </summary>
 internal enum PeerVerdict : byte
 {
     Welcome = 0,
@@ -27,7 +29,8 @@ internal enum PeerVerdict : byte
 }
 
 /// <summary>
-/// The bytes of a peer connection around the hello: text blocks, answers and frame headers (docs/formats.md).
+/// Encodes and decodes the peer protocol apart from the hello itself: text blocks, handshake responses and frame
+/// headers (docs/formats.md).
 /// </summary>
 internal static class PeerWire
 {
@@ -37,7 +40,10 @@ internal static class PeerWire
     public const int TextChecksumBytes = 4;
     public const ushort ResponseVersion = 1;
 
-    /// <summary>Ends a speaker's text. A listener offers reverse connections; a dialler asks for one.</summary>
+    /// <summary>
+    /// The optional last line of a hello's text. From a listener it offers reverse connections, on which the listener
+    /// sends; from a dialler it requests one.
+    /// </summary>
     public const string ReverseLine = "\nreverse";
 
     private const int VersionOffset = 4;
@@ -48,8 +54,8 @@ internal static class PeerWire
 
     private static ReadOnlySpan<byte> ResponseMagic => "KVPA"u8;
 
-    /// <summary>A hello and the speaker's client URLs.</summary>
-    /// <param name="isReverse">Adds <see cref="ReverseLine"/>.</param>
+    /// <summary>Encodes a hello, followed by a text block with the sender's client URLs and optional lines.</summary>
+    /// <param name="isReverse">Whether to append <see cref="ReverseLine"/>.</param>
     public static byte[] EncodeSpeaker(
         in PeerHello hello, string clientUrls, bool isReverse = false, ProcessLine? process = null,
         DirectoryLine? directory = null)
@@ -62,7 +68,10 @@ internal static class PeerWire
         return bytes;
     }
 
-    /// <summary>A listener's answer: the header, then <paramref name="rest"/> (a speaker or a text block).</summary>
+    /// <summary>
+    /// Encodes a listener's response: the header, then <paramref name="rest"/>, which is the listener's own hello or
+    /// the reason for a refusal.
+    /// </summary>
     public static byte[] EncodeResponse(PeerVerdict verdict, ReadOnlySpan<byte> rest)
     {
         var bytes = new byte[ResponseHeaderBytes + rest.Length];
@@ -91,14 +100,17 @@ internal static class PeerWire
         return error is null;
     }
 
-    /// <summary>A text block; text past <see cref="PeerLimits.TextBytesMax"/> is cut.</summary>
+    /// <summary>
+    /// Encodes a text block: length, UTF-8 text and checksum. Text beyond <see cref="PeerLimits.TextBytesMax"/> is
+    /// truncated.
+    /// </summary>
     public static byte[] EncodeText(string text)
     {
         var utf8 = Encoding.UTF8.GetBytes(text);
         var length = Math.Min(utf8.Length, PeerLimits.TextBytesMax);
         while (length < utf8.Length && length > 0 && (utf8[length] & 0xC0) == 0x80)
         {
-            length--; // Never cuts a character in two.
+            length--; // Do not truncate in the middle of a UTF-8 character.
         }
 
         var bytes = new byte[TextLengthBytes + length + TextChecksumBytes];
@@ -109,14 +121,14 @@ internal static class PeerWire
         return bytes;
     }
 
-    /// <summary>The text's length from its first two bytes; false when over the limit.</summary>
+    /// <summary>Reads a text block's length from its first two bytes. Returns false if it exceeds the limit.</summary>
     public static bool TryReadTextLength(ReadOnlySpan<byte> input, out int length)
     {
         length = BinaryPrimitives.ReadUInt16LittleEndian(input);
         return length <= PeerLimits.TextBytesMax;
     }
 
-    /// <summary>The text of a whole block. False when its checksum or its UTF-8 is wrong.</summary>
+    /// <summary>Decodes a complete text block. Returns false if its checksum or its UTF-8 is invalid.</summary>
     public static bool TryDecodeText(ReadOnlySpan<byte> block, [NotNullWhen(true)] out string? text)
     {
         text = null;
@@ -143,7 +155,7 @@ internal static class PeerWire
         BinaryPrimitives.WriteUInt32LittleEndian(output[FrameChecksumOffset..], FrameChecksum(payload));
     }
 
-    /// <summary>The payload's length and checksum; false when the length is out of range.</summary>
+    /// <summary>Reads the payload's length and checksum. Returns false if the length is out of range.</summary>
     public static bool TryReadFrameHeader(ReadOnlySpan<byte> input, out int length, out uint checksum)
     {
         length = BinaryPrimitives.ReadInt32LittleEndian(input);
@@ -151,7 +163,7 @@ internal static class PeerWire
         return length is > 0 and <= PeerLimits.FrameBytesMax;
     }
 
-    /// <summary>Over the length and the payload, so that a damaged length is found too.</summary>
+    /// <summary>Computes the CRC-32C of the length and the payload, so that a corrupt length is detected too.</summary>
     public static uint FrameChecksum(ReadOnlySpan<byte> payload) =>
         Crc32C.Of(BitOperations.Crc32C(uint.MaxValue, (uint)payload.Length), payload);
 }

@@ -3,21 +3,28 @@ using System.Globalization;
 namespace Kvorum.Server;
 
 /// <summary>
-/// What a restored or forced node adds when it refuses a caller of another cluster (docs/formats.md, "Replaced
-/// clusters").
+/// A claim that this node's cluster has replaced the dialler's. A node that was restored from a backup or started with
+/// --force-new-cluster adds it when it refuses a dialler from another cluster (docs/formats.md, "Replaced clusters").
 /// </summary>
-/// <param name="Name">Of the node that claims.</param>
-/// <param name="IsProven">Its source had a member at its address, with the id that the caller asked for.</param>
-/// <param name="FormerUrls">The peer URLs in its source; empty if proven or unknown.</param>
+/// <param name="Name">The name of the node that makes the claim.</param>
+/// <param name="IsProven">
+/// Whether the old cluster had a member at that node's address, with the id that the dialler asked for.
+/// </param>
+/// <param name="FormerUrls">The old cluster's peer URLs; empty if the claim is proven or they are unknown.</param>
 internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProven, IReadOnlyList<Uri> FormerUrls)
 {
     private const string FormerMarker = "\nformer ";
     private const string Marker = "\nreplaced ";
 
-    /// <summary>Leaves room for the rest of the reason in <see cref="PeerLimits.TextBytesMax"/>.</summary>
+    /// <summary>
+    /// Limits the list of former URLs, so that the entire reason fits in <see cref="PeerLimits.TextBytesMax"/>.
+    /// </summary>
     private const int FormerCharsMax = 1024;
 
-    /// <summary>Release 0.4 obeys verdict 11 without reading <see cref="FormerUrls"/>.</summary>
+    /// <summary>
+    /// The verdict to send. A claim that depends on <see cref="FormerUrls"/> does not use <c>Replaced</c>, because
+    /// release 0.4 would obey that verdict without checking the URLs.
+    /// </summary>
     public PeerVerdict Verdict => FormerUrls.Count == 0 ? PeerVerdict.Replaced : PeerVerdict.OtherCluster;
 
     /// <param name="called">The id of the member that the caller expects at <paramref name="own"/>.</param>
@@ -26,7 +33,8 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
     {
         var former = note.FormerMembers ?? [];
 
-        // All clusters of one have the same default address and id.
+        // A match with a former cluster of one proves nothing, because all such clusters have the same default address
+        // and id.
         var isProven = former.Count > 1 && former.Any(
             member => MemberUrl.IsSameAddress(member.PeerUrl, own) && (called == member.Node || called == note.Node));
         var chars = 0;
@@ -59,7 +67,11 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
         return urls.Length == texts.Length ? new(cluster, name, isProven == "1", urls) : null;
     }
 
-    /// <param name="created">For people, and for release 0.4, which compares it with its own.</param>
+    /// <summary>Formats the claim as the reason text of a refusal.</summary>
+    /// <param name="created">
+    /// When this cluster was created. It is for diagnostics, and for release 0.4, which compares it with its own
+    /// cluster's creation time.
+    /// </param>
     public string ToReason(ulong callerCluster, DateTimeOffset created)
     {
         var former = FormerUrls.Count == 0 ? "" : FormerMarker + string.Join(' ', FormerUrls.Select(MemberUrl.Stored));
@@ -71,7 +83,10 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
             + $"{(IsProven ? 1 : 0)} {Name}");
     }
 
-    /// <summary>A source need not name its members, and may be older than a member's joining or move.</summary>
+    /// <summary>
+    /// Whether the claim concerns the cluster with these members. An unproven claim needs a matching name and, if it
+    /// lists URLs, one that matches, because a backup may list no members or predate a member's joining or move.
+    /// </summary>
     /// <param name="dialled">The name of the member at whose address the claim was made.</param>
     public bool IsAbout(string dialled, IReadOnlyList<ServerMember> members) => IsProven || (Name == dialled
         && (FormerUrls.Count == 0

@@ -5,14 +5,16 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The clusters that have worked at the same time as this node's. Neither side replaces the other, also after a restart
-/// (docs/formats.md, "Replaced clusters").
+/// Records the ids of other clusters that have been seen running at the same time as this node's cluster. Neither
+/// cluster then replaces the other, even after a restart (docs/formats.md, "Replaced clusters").
 /// </summary>
 internal sealed class SplitRecord(string dataPath)
 {
     public const string FileName = "split-clusters";
 
-    /// <summary>They must fit into a handshake. The oldest is dropped.</summary>
+    /// <summary>
+    /// The maximum number of recorded clusters, which must all fit in a handshake. Beyond it the oldest is dropped.
+    /// </summary>
     public const int ClustersMax = 16;
 
     private readonly string _file = Path.Combine(dataPath, FileName);
@@ -32,7 +34,9 @@ internal sealed class SplitRecord(string dataPath)
     public static ulong[] Read(string dataPath) =>
         Parse(Encoding.ASCII.GetString(DirectoryNote.Read(dataPath, FileName) ?? []).Split());
 
-    /// <summary>Skips the words that are no ids.</summary>
+    /// <summary>
+    /// Parses ids of 16 hex digits, skipping other words, and returns the last <paramref name="countMax"/>.
+    /// </summary>
     public static ulong[] Parse(IEnumerable<string> words, int countMax = ClustersMax) =>
     [
         .. words.Select(word => word.Length == 16 && ulong.TryParse(
@@ -46,7 +50,9 @@ internal sealed class SplitRecord(string dataPath)
         Encoding.ASCII.GetBytes(string.Concat(clusters.Distinct().TakeLast(ClustersMax).Select(id => $"{id:x16}\n"))));
 
     /// <summary>Records a cluster. Only one thread may call it at a time.</summary>
-    /// <exception cref="IOException">The file cannot be written, so the record lasts until the next start.</exception>
+    /// <exception cref="IOException">
+    /// The file cannot be written. The cluster stays recorded in memory until the process ends.
+    /// </exception>
     public void Add(ulong cluster)
     {
         var known = Clusters;

@@ -3,28 +3,38 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>What a start does with a data directory.</summary>
+/// <summary>How a node starts, or why it refuses to, given its data directory and its settings.</summary>
 internal enum StartCase
 {
-    /// <summary>No node is there: it becomes an initial member of the cluster in its settings.</summary>
+    /// <summary>The directory holds no node, so the node becomes an initial member of the configured cluster.</summary>
     Bootstrap,
 
-    /// <summary>No node is there: it asks the members in --join to add it.</summary>
+    /// <summary>The directory holds no node, so the node asks the members in --join to add it.</summary>
     Join,
 
-    /// <summary>No node is there: an operator has added it, and it asks the members for its id.</summary>
+    /// <summary>
+    /// The directory holds no node, but an operator has already added the member. The node asks the other members for
+    /// its id.
+    /// </summary>
     JoinAsAdded,
 
-    /// <summary>No node is there: it joins its cluster if that runs, and bootstraps otherwise.</summary>
+    /// <summary>
+    /// The directory holds no node, so the node joins its cluster if that is running, and bootstraps otherwise.
+    /// </summary>
     AutoJoin,
 
-    /// <summary>The node continues, under a new name if it has one. The directory wins over the settings.</summary>
+    /// <summary>
+    /// The existing node restarts, and is renamed if --name has changed. The identity and membership in the directory
+    /// override the settings.
+    /// </summary>
     Restart,
 
     /// <summary>The node's data becomes a new cluster of one.</summary>
     Force,
 
-    /// <summary>That conversion was interrupted, and continues with or without the flag.</summary>
+    /// <summary>
+    /// An interrupted --force-new-cluster conversion is resumed, whether or not the flag is still set.
+    /// </summary>
     ResumeForce,
 
     RefuseForceWithoutData,
@@ -34,25 +44,34 @@ internal enum StartCase
 }
 
 /// <summary>The facts about a data directory that decide its <see cref="StartCase"/>.</summary>
-/// <param name="Metadata">Null without member.json.</param>
-/// <param name="HasIdentity">A node has opened the directory. A new volume has other files, such as lost+found.</param>
+/// <param name="Metadata">The content of member.json; null if that file is missing.</param>
+/// <param name="HasIdentity">
+/// Whether the identity file exists, which means that a node has opened the directory. Emptiness would be no test,
+/// because a new volume has files such as lost+found.
+/// </param>
 internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity)
 {
     /// <summary>The content of the identity file; null without one.</summary>
     public DirectoryOwner? Identity { get; init; }
 
-    /// <summary>Whether member.json names a forced cluster, while the log is still the former member's.</summary>
+    /// <summary>
+    /// Whether --force-new-cluster was interrupted: member.json already names the new cluster, while the identity file
+    /// and the log still belong to the old one.
+    /// </summary>
     public bool IsForceInterrupted { get; init; }
 
     /// <summary>--force-new-cluster was applied, and has been set at every start since.</summary>
     public bool WasForced { get; init; }
 
-    /// <summary>Why the node stopped, if another cluster has replaced its own.</summary>
+    /// <summary>
+    /// The recorded reason why the node stopped after another cluster replaced its cluster; null if that has not
+    /// happened.
+    /// </summary>
     public string? Replaced { get; init; }
 
     public static bool HasIdentityFile(string path) => File.Exists(Path.Combine(path, "identity"));
 
-    /// <summary>Changes nothing.</summary>
+    /// <summary>Reads the state of a data directory without changing it.</summary>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static DirectoryState Read(string path)
     {
@@ -71,7 +90,7 @@ internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity
         };
     }
 
-    /// <summary>The first row that matches wins.</summary>
+    /// <summary>Decides how the node starts. The cases are listed in order of priority.</summary>
     public StartCase CaseFor(ServerOptions options) => Metadata switch
     {
         _ when options.ForcesNewCluster && !HasIdentity => StartCase.RefuseForceWithoutData,
@@ -88,7 +107,10 @@ internal sealed record DirectoryState(MemberMetadata? Metadata, bool HasIdentity
         _ => StartCase.Bootstrap,
     };
 
-    /// <summary>A copied member.json has no data behind it, so it must not override the configured members.</summary>
+    /// <summary>
+    /// Whether member.json is a leftover, such as a copied file, with no node data beside it. Such a file must not
+    /// override the configured members.
+    /// </summary>
     private bool IsLeftover(MemberMetadata metadata, ServerOptions options) => !HasIdentity && !metadata.IsJoined
         && (options.JoinUrls.Count > 0
             || metadata.ClusterId != MemberMetadata.Initial(options, metadata.Snapshot).ClusterId);

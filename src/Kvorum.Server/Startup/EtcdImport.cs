@@ -57,7 +57,9 @@ public sealed record EtcdImportOptions
     /// <summary>Called frequently, on the caller's thread, while the snapshot is read.</summary>
     public IProgress<EtcdSnapshotProgress>? Progress { get; init; }
 
-    /// <summary>Ends the import with an <see cref="OperationCanceledException"/>; nothing is left behind.</summary>
+    /// <summary>
+    /// Cancels the import, which then removes its files and throws <see cref="OperationCanceledException"/>.
+    /// </summary>
     public CancellationToken Cancel { get; init; }
 
     internal void Validate()
@@ -108,8 +110,9 @@ public static class EtcdImport
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
         {
-            // Ignore the record if the archive already reflects that restore, so that a new machine without it gets the
-            // same revision.
+            // Normally the increase also covers the gap up to the last restore's revision. Skip that if the archive's
+            // lower bound already reflects that restore, so that a new machine without the record computes the same
+            // revision.
             var gap = Math.Max(0, last - content.FindRevision());
             var isKnown = import.RevisionIncreaseMin >= gap + (import.RevisionIncrease / 2);
             import = import with { RevisionIncrease = import.RevisionIncrease + (isKnown ? 0 : gap) };

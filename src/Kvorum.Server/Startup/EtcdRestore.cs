@@ -28,7 +28,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     private bool HoldsNode => File.Exists(At(MemberMetadata.FileName));
 
     /// <summary>
-    /// Converts a new restore. Any other directory is left for <see cref="DataPathCheck"/> to validate.
+    /// Converts the directory if it holds an etcd restore that has not been converted yet. Any other directory is left
+    /// for <see cref="DataPathCheck"/> to validate.
     /// </summary>
     /// <returns>The options, with the cluster token and possibly the peer URL taken from the restore.</returns>
     /// <exception cref="IOException">The restore is damaged, or etcd has run since it was converted.</exception>
@@ -99,7 +100,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         var marker = Encoding.ASCII.GetString(DirectoryNote.Read(_path, MarkerName) ?? []).Split('\n');
         var isInUse = IsConverted
             ? HoldsNode && marker is [var same, var time, ..] && (same, time) == (ids, Text(written))
-            // A node ran here since.
+            // Without a marker, the restore is outdated if a Kvorum node has run here since it was written.
             : DataPathCheck.HoldsNode(_path) && written <= File.GetLastWriteTimeUtc(At("lock"));
         if (isInUse && !former.IsBeingMoved)
         {
@@ -110,7 +111,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             ?? throw new IOException($"{UserInputText.Quote(_path)} is in use by another process.");
         using var content = SnapshotContent.OpenDatabase(At("member/snap/db"), cancel);
 
-        // Reads all of the database, so a damaged one is refused before anything moves.
+        // Hashing reads the entire database, so a corrupt one is rejected before any file is moved.
         var hash = content.HashData();
 
         // Detect a copied directory: copying changes all timestamps, including our marker's, whereas a restore changes
@@ -122,8 +123,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        // Clients and tokens detect a restore by a new cluster id. Only a single member can include the time in it,
-        // because several would not agree.
+        // Clients and tokens detect a restore by its new cluster id. The time of the restore goes into that id only for
+        // a single member, because several members would have different times and so different ids.
         var metadata = MetadataOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
         if (HoldsNode || former.IsBeingMoved)
         {
@@ -159,7 +160,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         {
             Snapshot = origin,
             Created = DateTimeOffset.UtcNow,
-            FormerMembers = [], // etcd's restore has overwritten them.
+            FormerMembers = [], // etcd's restore has overwritten the old membership.
         };
     }
 }

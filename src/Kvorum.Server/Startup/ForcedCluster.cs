@@ -15,10 +15,15 @@ namespace Kvorum.Server;
 /// </remarks>
 internal static class ForcedCluster
 {
-    /// <summary>Exists from a conversion until the first start without the flag.</summary>
+    /// <summary>
+    /// The marker file that exists from a conversion until the first start without --force-new-cluster.
+    /// </summary>
     public const string DoneName = "force-new-cluster.done";
 
-    /// <summary>Records whether this start had the flag, so that a supervisor's restart forces nothing.</summary>
+    /// <summary>
+    /// Records whether this start had --force-new-cluster, so that a supervisor's restart with the same flags does not
+    /// force another new cluster.
+    /// </summary>
     public static void RecordFlag(ServerOptions options)
     {
         if (options.ForcesNewCluster)
@@ -31,8 +36,11 @@ internal static class ForcedCluster
         }
     }
 
-    /// <param name="check">Gets the node's future identity before anything changes, and throws to refuse it.</param>
-    /// <returns>The node's new identity; null if it is its cluster's only member, so that nothing changes.</returns>
+    /// <summary>Converts the data directory to a new cluster of one, or resumes an interrupted conversion.</summary>
+    /// <param name="check">Called with the node's new identity before anything changes; throws to reject it.</param>
+    /// <returns>
+    /// The node's new identity; null if it is already its cluster's only member, in which case nothing changes.
+    /// </returns>
     /// <exception cref="IOException">The directory has lost data.</exception>
     public static async Task<MemberMetadata?> ConvertAsync(
         ServerOptions options, DirectoryState state, StartLock held, Func<MemberMetadata, Task> check, ILogger logger)
@@ -40,7 +48,7 @@ internal static class ForcedCluster
         var path = options.DataPath;
         var isInterrupted = state.IsForceInterrupted;
         var metadata = state.Metadata ?? MemberMetadata.Initial(options, snapshot: null);
-        var identity = state.Identity!; // A directory without one is refused earlier.
+        var identity = state.Identity!; // A directory without an identity file was rejected earlier.
         var former = metadata with { ClusterId = identity.ClusterId, Node = identity.Node };
         var alone = options with { InitialCluster = [new(options.Name, MemberUrl.OwnPeerUrl(options))] };
         var origin = MemberMetadata.ForcedPrefix + RandomNumberGenerator.GetHexString(32, lowercase: true);
@@ -58,7 +66,8 @@ internal static class ForcedCluster
 
         new FileDisk().Delete(Path.Combine(path, IdentityMonitor.ReplacedFileName));
 
-        // The directory stays: it selects the engine, which then loads the snapshot.
+        // Empty the engine's directory but keep it, because its presence selects the engine. The engine then loads the
+        // snapshot.
         conversion.Finish(() => FormerFiles.Empty(Path.Combine(path, "engine")));
         logger.NewClusterForced(next.ClusterId.ToString("x16", null), former.ClusterId.ToString("x16", null));
         return next;

@@ -7,15 +7,17 @@ namespace Kvorum.Server;
 internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogger logger)
 {
     /// <summary>
-    /// Only an address that drops packets delays the start. A duplicate that is silent for this long is found later, by
-    /// the members that are connected to it.
+    /// How long a start waits for a duplicate of this node to respond. Only an address that drops packets takes that
+    /// long. A duplicate that does not respond in time is detected later, by the members that are connected to it.
     /// </summary>
     private static readonly TimeSpan DuplicateTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Uri _address = MemberUrl.OwnPeerUrl(options);
 
     /// <summary>Describes a restored or forced node that is about to start for the first time.</summary>
-    /// <param name="recorded">The clusters in its <see cref="SplitRecord"/>.</param>
+    /// <param name="recorded">
+    /// The ids in the node's <see cref="SplitRecord"/>: clusters that it must not replace.
+    /// </param>
     public static OwnIdentity AtFirstStart(
         ServerOptions options, MemberMetadata metadata, IReadOnlyList<ulong> recorded) =>
         new(IdentityPhase.FirstStart, metadata.ClusterId, metadata.Node, MemberUrl.OwnPeerUrl(options))
@@ -29,15 +31,18 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
     public bool IsFirstStart(MemberMetadata metadata) =>
         metadata.Snapshot is not null && !HoldsLog(options.DataPath) && !HoldsLog(options.WalPath ?? options.DataPath);
 
-    /// <summary>Asks the members that a restored or forced node knows of whether their cluster still works.</summary>
-    /// <param name="metadata">Of the node in its new cluster.</param>
-    /// <exception cref="IOException">It does, and has a member at this node's address.</exception>
+    /// <summary>
+    /// Before a restored or forced node first starts, asks the members that it knows of whether their old cluster is
+    /// still running.
+    /// </summary>
+    /// <param name="metadata">The node's metadata in its new cluster.</param>
+    /// <exception cref="IOException">The old cluster is running, and has a member at this node's address.</exception>
     public async Task RequireNoPredecessorAsync(MemberMetadata metadata, bool isForced, CancellationToken cancel)
     {
         var recorded = SplitRecord.Read(options.DataPath);
         var own = AtFirstStart(options, metadata, recorded);
 
-        // A restore of several members is never refused, so it need not wait for responses.
+        // A node that was restored as one of several members is never refused here, so it contacts nobody.
         var known = own is { IsUnused: true, IgnoresRunningCluster: false }
             ? []
             : await KnownMembersAsync(metadata, cancel).ConfigureAwait(false);
@@ -48,7 +53,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         var verdicts = all.Select(other => (Other: other, Verdict: IdentityRule.Decide(own, other, all)))
             .Where(one => one.Verdict is not IdentityVerdict.Serve).ToArray();
 
-        // A supervisor repeats a refused start. It must not replace that cluster during its next power cut.
+        // Record the clusters that were found running. A supervisor keeps retrying a refused start, and without the
+        // record a retry during an outage of such a cluster would succeed and replace it.
         ulong[] clusters = [.. recorded.Union(verdicts.Select(one => one.Other.Cluster))];
         if (verdicts.Length > 0)
         {
@@ -66,9 +72,9 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         }
     }
 
-    /// <summary>Asks the node's last and its present peer URL who is there.</summary>
-    /// <returns>The member's metadata with the present URL, which the caller saves.</returns>
-    /// <exception cref="IOException">This node responds.</exception>
+    /// <summary>Probes the node's previous and current peer URLs for another process that runs as this node.</summary>
+    /// <returns>The member's metadata with the current URL, which the caller saves.</returns>
+    /// <exception cref="IOException">Another process responds as this node.</exception>
     public async Task<MemberMetadata> RequireNoDuplicateAsync(
         MemberMetadata metadata, DirectoryOwner? identity, CancellationToken cancel)
     {
@@ -79,7 +85,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
             Incarnation = identity?.SharedIncarnation,
         };
 
-        // A cluster of one has no votes to confuse. Nobody else has an address that this node could bind.
+        // Skip the probe if the node has no peers, because a duplicate then cannot disturb any election. Addresses that
+        // this node will bind are skipped below, because binding fails if another process listens there.
         Contact[] contacts = (identity is not null ? own.Incarnation is null : metadata.Members.Count <= 1) ? [] :
         [
             new(ContactReason.OwnAddress, metadata.Name, metadata.Node, _address),
@@ -98,7 +105,10 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
         return MemberUrl.IsSameAddress(last, _address) ? metadata : metadata with { MovedTo = _address };
     }
 
-    /// <summary>A member whose --force-new-cluster was refused has stayed, and may need to be forced later.</summary>
+    /// <summary>
+    /// Removes the node's own cluster from its <see cref="SplitRecord"/>, where a refused --force-new-cluster put it.
+    /// The node has stayed a member, and the entry could block a later --force-new-cluster.
+    /// </summary>
     public void ForgetRefusedForce(MemberMetadata metadata)
     {
         if (SplitRecord.Read(options.DataPath) is var clusters && clusters.Contains(metadata.ClusterId))
@@ -116,7 +126,10 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
     private bool IsBound(Uri url) => options.ListenPeerUrls.Any(bound => url.Port == bound.Port
         && (url.IsLoopback || (url.HostNameType is not UriHostNameType.Dns && url.Host == bound.Host)));
 
-    /// <summary>A copy with a name and an address of its own leaves the members of its source alone.</summary>
+    /// <summary>
+    /// Returns the members to probe for a running old cluster. The old cluster's members are included only if one had
+    /// this node's name or address; otherwise this node is an independent copy.
+    /// </summary>
     private async Task<IEnumerable<ServerMember>> KnownMembersAsync(MemberMetadata metadata, CancellationToken cancel)
     {
         var former = metadata.FormerMembers ?? [];

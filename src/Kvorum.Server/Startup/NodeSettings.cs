@@ -3,7 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The node's identity, and the options that are derived from the server's.</summary>
+/// <summary>Builds a node's options from the server's options and the member's metadata.</summary>
 internal static class NodeSettings
 {
     public static NodeOptions Of(ServerOptions options, MemberMetadata metadata)

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Brings a data directory into the state in which a node opens it. A start locks the directory, reads it, decides who
-/// the node is, and only then writes.
+/// Prepares a data directory for the node to open. Startup locks the directory, reads it, determines the node's
+/// identity, and only then writes.
 /// </summary>
 internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls tls, ILogger logger, TimeProvider time)
 {
@@ -15,8 +15,10 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
     /// <summary>The lock of --wal-dir, once it is held. The caller disposes it, also after a failure.</summary>
     public IDisposable? WalLock { get; private set; }
 
-    /// <summary>Finishes a deletion, converts a restore of etcd, and refuses what no node can use.</summary>
-    /// <returns>The options, with what a restore decides instead of the flags.</returns>
+    /// <summary>
+    /// Finishes an interrupted deletion, converts an etcd restore, and rejects a directory that no node can use.
+    /// </summary>
+    /// <returns>The options, in which the values from an etcd restore override the flags.</returns>
     /// <exception cref="IOException">The message says what the directory holds, and what to do.</exception>
     public static ServerOptions Prepare(ServerOptions options, ILogger logger, CancellationToken cancel)
     {
@@ -32,7 +34,9 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         return options;
     }
 
-    /// <summary>Locks a node's directory, reads it, and refuses a start that its files alone rule out.</summary>
+    /// <summary>
+    /// Locks and reads a node's directory, and throws if its files alone show that the node must not start.
+    /// </summary>
     /// <exception cref="IOException">The directory is in use or unreadable, or does not fit the settings.</exception>
     public static DirectoryState LockAndRead(ServerOptions options, StartLock held)
     {
@@ -51,7 +55,7 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         return RefusalOf(options, state) is { } refusal ? throw new IOException(refusal) : state;
     }
 
-    /// <summary>Decides who the node is, asking other nodes where necessary, and saves the result.</summary>
+    /// <summary>Determines the node's identity, asking other nodes where necessary, and saves it.</summary>
     /// <exception cref="IOException">The directory or the cluster refuses this node, or no member responds.</exception>
     public async Task<MemberMetadata> RunAsync(DirectoryState state, CancellationToken cancel)
     {
@@ -64,7 +68,8 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
                 .ConfigureAwait(false);
             if (forced is not null)
             {
-                // The conversion has replaced both files. The new identity has met no peer, so it has no duplicate.
+                // The conversion has replaced member.json and the identity file. The new identity has never connected
+                // to a peer, so it cannot have a duplicate.
                 state = state with { Metadata = forced, Identity = null };
             }
         }
@@ -95,7 +100,10 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
         return decided;
     }
 
-    /// <summary>Ends the start once the node is open, because opening it can still refuse the directory.</summary>
+    /// <summary>
+    /// Runs the last steps of startup. Call it only after the node has opened, because opening can still reject the
+    /// directory.
+    /// </summary>
     public static void Complete(ServerOptions options, MemberMetadata metadata, int memberCount, ILogger logger)
     {
         ForcedCluster.RecordFlag(options);
@@ -134,7 +142,9 @@ internal sealed class NodeStart(ServerOptions options, StartLock held, ServerTls
             _ => state.Metadata,
         } ?? MemberMetadata.Initial(options, snapshot: null);
 
-    /// <summary>Refuses settings or a member.json that name another node than the one that wrote the log.</summary>
+    /// <summary>
+    /// Throws if the settings or member.json identify a different node from the one that wrote the log.
+    /// </summary>
     private void RequireOwner(DirectoryOwner? owner, MemberMetadata metadata)
     {
         if (owner is not null && (owner.ClusterId != metadata.ClusterId || owner.Node != metadata.Node))

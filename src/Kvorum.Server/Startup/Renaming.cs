@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A start with another name on a node's directory renames the member, as in etcd. The node keeps its id, and
-/// <see cref="MembershipMonitor"/> publishes the name.
+/// Renames a member that is started on its data directory with a different --name, as etcd does. The node keeps its id,
+/// and <see cref="MembershipMonitor"/> publishes the new name.
 /// </summary>
 internal static class Renaming
 {
@@ -34,7 +34,8 @@ internal static class Renaming
                 + $"--name {metadata.Name}.");
         }
 
-        // The note may still list a former member of that name.
+        // member.json may still list a removed member with the new name. That member is renamed to its id, so that
+        // names stay unique.
         var members = metadata.Members.Select(member => member.Node == metadata.Node ? member.RenamedTo(options.Name)
             : member.Name == options.Name ? member.RenamedTo(member.Node.ToString("x16", null))
             : member);
@@ -42,7 +43,10 @@ internal static class Renaming
         return metadata with { Name = options.Name, Members = [.. members] };
     }
 
-    /// <summary>The other members' names in the log. No peer is contacted: the start may be a mistake.</summary>
+    /// <summary>
+    /// Reads the other members' names from the local log. It contacts no peer, because the node may have been started
+    /// on this directory by mistake.
+    /// </summary>
     private static async Task<string?[]> NamesAsync(NodeOptions settings, MemberMetadata metadata)
     {
         var node = await Task

@@ -10,8 +10,8 @@ namespace Kvorum.Server;
 /// backup can start above it. It is stored beside the data directory, because the next restore replaces that.
 /// </summary>
 /// <remarks>
-/// A restore leaves it inside the directory, and the node moves it once the cluster has a leader. So a restore that
-/// was repeated on one node, or whose cluster never formed, does not make the nodes' records differ.
+/// A restore writes the record inside the data directory, and the node moves it out once the cluster has a leader. So
+/// the nodes' records stay equal even if a restore was repeated on one node, or its cluster never formed.
 /// </remarks>
 internal static class RestoreRecord
 {
@@ -22,8 +22,8 @@ internal static class RestoreRecord
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <returns>0 if there is no record.</returns>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <returns>The revision recorded beside the data directory; 0 if there is no record.</returns>
+    /// <exception cref="IOException">The record cannot be read.</exception>
     public static long ReadBeside(ServerOptions options) => Read(PathBeside(options));
 
     public static void SaveInside(string dataPath, long revision) => Save(Path.Combine(dataPath, FileName), revision);

@@ -26,7 +26,7 @@ internal sealed class RestoreTarget : IDisposable
     private readonly string _path;
     private readonly string _source;
 
-    /// <summary>Directories that did not exist, innermost first.</summary>
+    /// <summary>The directories that did not exist before the restore, innermost first.</summary>
     private readonly List<string> _created = [];
     private readonly FileStream? _marker;
     private bool _isComplete;
@@ -69,7 +69,7 @@ internal sealed class RestoreTarget : IDisposable
         }
     }
 
-    /// <exception cref="IOException">A restore into the directory runs, or was killed.</exception>
+    /// <exception cref="IOException">A restore into the directory is still running, or was killed.</exception>
     public static void RefuseIncomplete(string path)
     {
         if (IsIncomplete(path))

@@ -15,7 +15,9 @@ internal sealed record SalvageResult(
     long Revision, long KeyCount, ulong Applied, ulong LastSeen, bool IsEndKnown, string? Source,
     IReadOnlyList<string> Damage, IReadOnlyList<string> Warnings);
 
-/// <summary>Writes the last consistent state of a stopped node to a backup file, and only reads its files.</summary>
+/// <summary>
+/// Writes the last consistent state of a stopped node to a backup file, without modifying the node's files.
+/// </summary>
 internal sealed class Salvage : IDisposable
 {
     private readonly ReadOnlyDisk _disk = new();
@@ -178,13 +180,13 @@ internal sealed class Salvage : IDisposable
         }
     }
 
-    /// <returns>Null if it is missing or damaged.</returns>
+    /// <returns>The id in the directory's wal-dir.id; null if that file is missing or corrupt.</returns>
     private Guid? ReadId(string directory) =>
         Guid.TryParse(ReadSmallFile(directory, WalDirectory.IdFileName).AsSpan().TrimEnd("\n"u8), out var id)
             ? id
             : null;
 
-    /// <returns>No bytes if it is missing or unreadable.</returns>
+    /// <returns>The file's content; empty if the file is missing or unreadable.</returns>
     private byte[] ReadSmallFile(string directory, string name)
     {
         try

@@ -9,11 +9,14 @@ internal sealed class StartLock(string dataPath) : IDisposable
 
     public bool IsHeld => _held is not null;
 
-    /// <summary>Also creates the directory. Does nothing if the lock is held.</summary>
+    /// <summary>Creates the directory if necessary, and locks it. Does nothing if the lock is already held.</summary>
     /// <exception cref="IOException">The directory is in use.</exception>
     public void Take() => _held ??= DataDirectory.TakeLock(new FileDisk(), dataPath);
 
-    /// <summary>Lets a step of the start open the directory. Disposing the result does not release the lock.</summary>
+    /// <summary>
+    /// Returns a stand-in for the lock, with which a startup step can open the directory; null if the lock is not held.
+    /// Disposing the stand-in does not release the lock.
+    /// </summary>
     public IDisposable? Lend() => IsHeld ? new Loan() : null;
 
     /// <returns>The lock, which the caller now owns; null if it is not held.</returns>

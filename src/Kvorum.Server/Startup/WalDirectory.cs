@@ -73,7 +73,10 @@ internal static class WalDirectory
         }
     }
 
-    /// <summary>Locks the directory until the result is disposed, and links it at the first start.</summary>
+    /// <summary>
+    /// Locks the --wal-dir directory until the result is disposed. At the first start it also creates the link from the
+    /// data directory.
+    /// </summary>
     /// <exception cref="IOException"><see cref="Check"/> fails, or another process uses the directory.</exception>
     public static IDisposable? Claim(ServerOptions options)
     {
@@ -96,7 +99,7 @@ internal static class WalDirectory
                 disk.CreateDirectory(log);
                 if (Directory.Exists(own))
                 {
-                    Directory.Delete(own); // A restore leaves an empty one.
+                    Directory.Delete(own); // A restore leaves an empty wal directory.
                 }
 
                 Link(own, log);
@@ -105,7 +108,8 @@ internal static class WalDirectory
 
             if (!isClaimed)
             {
-                // Write the data directory's id last, so that the claim is repeated after an earlier crash.
+                // Write the data directory's id last, so that after a crash in between the next start writes both
+                // again.
                 var id = Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(32, lowercase: true)}\n");
                 DirectoryNote.Save(path, IdFileName, id);
                 DirectoryNote.Save(options.DataPath, IdFileName, id);
