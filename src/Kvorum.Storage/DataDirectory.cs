@@ -5,7 +5,8 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// The node that owns a data directory, and the peers that it knows. It is stored durably and replaced atomically.
+/// Identifies the node that owns a data directory, and lists the peers that it knows. The identity is stored durably
+/// and replaced atomically.
 /// </summary>
 /// <param name="Incarnation">
 /// The directory's random id. If a node's incarnation changes, its peers know that it has lost data.
@@ -18,7 +19,7 @@ namespace Kvorum.Storage;
 public sealed record NodeIdentity(
     ulong ClusterId, NodeId Node, ulong Incarnation, bool MayVote, IReadOnlyList<PeerIdentity> Peers);
 
-/// <summary>A peer as this directory knows it.</summary>
+/// <summary>The recorded identity of a peer. Its incarnation is the random id of the peer's data directory.</summary>
 /// <param name="IsReplaced">
 /// Whether the peer has lost data or returned with a different incarnation, so that it no longer counts as a voter.
 /// </param>
@@ -83,10 +84,10 @@ public sealed class DataDirectory : IDisposable
     public bool HasLostLog =>
         _walState.HasLog && !_disk.List(WalPath).Any(name => WalSegment.TryParseName(name, out _));
 
-    /// <summary>Whether damage was seen by an earlier process, or its repair was not finished.</summary>
+    /// <summary>Whether the log is flagged as corrupt, and no repair of it has finished yet.</summary>
     public bool IsLogDamaged => _walState.IsDamaged;
 
-    /// <summary>The cluster version that a build must support to open this directory. Any thread.</summary>
+    /// <summary>The cluster version that a build must support to open this directory. Any thread may read it.</summary>
     public int RequiredVersion => _requiredVersion;
 
     /// <exception cref="DataDirectoryException">The data at <paramref name="path"/> needs a newer build.</exception>
@@ -122,8 +123,8 @@ public sealed class DataDirectory : IDisposable
         Open(disk, path, clusterId, node, newIncarnation, ownerNote, held: null);
 
     /// <summary>
-    /// Opens or creates the directory. If <paramref name="held"/> is not null, it takes ownership of that result of
-    /// <see cref="TakeLock"/> instead of locking again.
+    /// Opens or creates the directory. If the caller has already locked it with <see cref="TakeLock"/>, it passes the
+    /// lock as <paramref name="held"/>, and the directory takes ownership of it.
     /// </summary>
     public static DataDirectory Open(
         IDisk disk, string path, ulong clusterId, NodeId node, ulong newIncarnation, string ownerNote,
@@ -133,7 +134,7 @@ public sealed class DataDirectory : IDisposable
         var directory = new DataDirectory(disk, path, held ?? TakeLock(disk, path));
         try
         {
-            // Nothing is written before the version is known.
+            // Read the identity before writing anything, so that a directory that needs a newer build stays unchanged.
             var exists = disk.Exists(directory.Combine(IdentityName));
             if (exists)
             {
@@ -159,9 +160,7 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>
-    /// Replaces the identity durably (write, sync, rename, sync directory). From any thread.
-    /// </summary>
+    /// <summary>Replaces the identity durably (write, sync, rename, sync directory). Any thread may call it.</summary>
     public void Save(NodeIdentity identity)
     {
         lock (_saving)
@@ -171,13 +170,16 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Durably raises <see cref="RequiredVersion"/>; false if it was high enough. Any thread.</summary>
+    /// <summary>
+    /// Durably raises <see cref="RequiredVersion"/>. Returns false if it was already at least
+    /// <paramref name="version"/>. Any thread may call it.
+    /// </summary>
     public bool RequireVersion(int version)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(version, IdentityFile.VersionMax);
         if (version <= _requiredVersion)
         {
-            return false; // Avoid the lock, whose holder may be waiting for the disk.
+            return false; // Return without locking, since another thread may hold the lock during a disk write.
         }
 
         lock (_saving)
@@ -194,9 +196,10 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Durably gives up the vote and changes the incarnation, after a possible loss of durable data. Peers then see a
-    /// replaced directory, so the leader demotes the node and promotes it again once it has caught up. Both changes are
-    /// one write, so that a membership with the old incarnation cannot restore the vote.
+    /// Durably gives up the node's right to vote and changes its incarnation (the directory's random id), after a
+    /// possible loss of durable data. Peers then treat the directory as replaced, so the leader demotes the node and
+    /// promotes it again once it has caught up. Both changes are one write, so that a membership with the old
+    /// incarnation cannot restore the right to vote.
     /// </summary>
     /// <param name="newIncarnation">Never 0 and never used before.</param>
     public void GiveUpVote(ulong newIncarnation)
@@ -228,8 +231,8 @@ public sealed class DataDirectory : IDisposable
     public void RememberDamage() => SaveWalState(_walState with { IsDamaged = true, HasLog = true });
 
     /// <summary>
-    /// Saves a human-readable reason for giving up the vote. Call it first, so that the reason survives a crash in
-    /// between. The text is only informational.
+    /// Saves a human-readable reason for giving up the right to vote. Call it before <see cref="GiveUpVote"/>, so that
+    /// the reason survives a crash between the two calls. The text is only informational.
     /// </summary>
     public void Explain(string reason)
     {
@@ -289,13 +292,14 @@ public sealed class DataDirectory : IDisposable
             return;
         }
 
-        // A process may have been killed between a move and its syncs.
+        // Sync first, because an earlier process may have been killed after moving a segment but before syncing.
         _disk.SyncDirectory(DamagedWalPath);
         _disk.SyncDirectory(WalPath);
         _disk.SyncDirectory(MendedWalPath);
 
-        // Repaired segments are moved in ascending order, each after the corrupt one with its number is set aside. So a
-        // segment in the log's directory is an old one if its number is still to be moved, or is above all those.
+        // Repaired segments are moved in ascending order, each after the old segment with its number is set aside. So
+        // a segment in the log's directory is old if a repaired one with its number is still waiting to be moved, or
+        // if its number is higher than all that are waiting.
         var mended = _disk.List(MendedWalPath).Where(IsSegment).ToArray();
         foreach (var name in _disk.List(WalPath).Where(IsSegment))
         {
@@ -361,7 +365,7 @@ public sealed class DataDirectory : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The lock works without the owner's description, and a node on a full disk can still vote and serve reads.
+            // Ignore a full disk: the lock works without the note, and the node can still vote and serve reads.
         }
     }
 
@@ -377,7 +381,7 @@ public sealed class DataDirectory : IDisposable
                 + Remedy);
         }
 
-        // The identity depends on metadata files that a killed process may have left unsynced.
+        // Sync first, so that metadata files that a killed process left unsynced are durable before the identity is.
         _disk.SyncDirectory(Path);
         var identity = new NodeIdentity(clusterId, node, newIncarnation, MayVote: true, Peers: []);
         WriteIdentity(identity, default);

@@ -4,14 +4,15 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Storage;
 
-/// <summary>CRC32C (Castagnoli), eight bytes per step; the processor has an instruction for it.</summary>
+/// <summary>Computes CRC32C (Castagnoli) eight bytes at a time, with the processor's CRC instruction.</summary>
 internal static class Crc32C
 {
     private const int LaneWords = 32;
     private const int LaneBytes = LaneWords * sizeof(ulong);
 
     /// <summary>
-    /// A lookup table that advances the CRC register over one lane of zeros, indexed by byte position and value.
+    /// A lookup table that advances the CRC register over <c>LaneBytes</c> zero bytes. It is indexed by the position
+    /// and value of each of the register's four bytes.
     /// </summary>
     private static readonly uint[] ZeroLane =
         [.. Enumerable.Range(0, 1_024).Select(i => Continue((uint)(i % 256) << (i / 256 * 8), new byte[LaneBytes]))];
@@ -25,7 +26,8 @@ internal static class Crc32C
     public static uint Of(uint start, ReadOnlySpan<byte> bytes) => ~Continue(start, bytes);
 
     /// <summary>
-    /// The register after <paramref name="bytes"/>, for checksums over several pieces; the caller inverts the last one.
+    /// Feeds <paramref name="bytes"/> into the CRC register and returns its new value. Use it to checksum data in
+    /// several pieces, and invert the final register to get the checksum.
     /// </summary>
     public static uint Continue(uint register, ReadOnlySpan<byte> bytes)
     {

@@ -1,8 +1,10 @@
 namespace Kvorum.Storage;
 
-/// <summary>A data directory that cannot be used; the message says why, what was expected and what to do.</summary>
+/// <summary>Thrown when a data directory cannot be used. The message says why, and what to do.</summary>
 public sealed class DataDirectoryException(string message, Exception? inner = null) : IOException(message, inner)
 {
-    /// <summary>The directory is intact, but a later release has written it.</summary>
+    /// <summary>
+    /// Whether the directory is intact, but was written by a later release that this build cannot read.
+    /// </summary>
     public bool NeedsNewerBuild { get; internal init; }
 }

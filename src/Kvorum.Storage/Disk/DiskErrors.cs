@@ -11,7 +11,7 @@ public static class DiskErrors
     /// <summary>ENOSPC: no space on the device.</summary>
     public const int NoSpace = 28;
 
-    /// <summary>EDQUOT: the owner's quota is used up. macOS has another number.</summary>
+    /// <summary>EDQUOT on Linux: the user's disk quota is exhausted. macOS uses a different number.</summary>
     public const int QuotaExceeded = 122;
 
     private const int QuotaExceededOnMacOS = 69;

@@ -17,7 +17,9 @@ public readonly record struct DiskSpace(long FreeBytes, long TotalBytes)
         return new(drive.AvailableFreeSpace, drive.TotalSize);
     }
 
-    /// <summary>How many more files the file system can hold; null if it has no such limit or does not say.</summary>
+    /// <summary>
+    /// Returns how many more files the file system can hold; null if it has or reports no such limit.
+    /// </summary>
     public static ulong? FreeInodesOf(string directory) =>
         OperatingSystem.IsLinux() && nint.Size == 8 ? Libc.FreeInodes(directory) : null;
 }

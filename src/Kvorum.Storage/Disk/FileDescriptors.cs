@@ -13,10 +13,13 @@ public static partial class FileDescriptors
     /// <summary>OPEN_MAX. Older versions of macOS refuse a higher soft limit, whatever the hard one is.</summary>
     private const ulong MacOSLimit = 10_240;
 
-    /// <summary>The soft limit of open files as it is now; null if there is none.</summary>
+    /// <summary>The current soft limit on open files; null if there is none.</summary>
     public static int? Limit => HasLimit && TableSize() is > 0 and var size ? size : null;
 
-    /// <summary>How many files an engine on disk keeps open by default. RocksDB takes at least 20.</summary>
+    /// <summary>
+    /// The default number of files that an on-disk engine may keep open: an eighth of the process's limit, but at most
+    /// 1,000, and at least RocksDB's minimum of 20.
+    /// </summary>
     public static int EngineShare => Math.Clamp((Limit ?? int.MaxValue) / 8, 20, 1_000);
 
     /// <summary>Whether the limit can be queried: on 64-bit Linux and macOS, where <c>rlim_t</c> has 64 bits.</summary>

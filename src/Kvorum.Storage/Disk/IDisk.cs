@@ -11,7 +11,7 @@ public interface IDisk
     /// <summary>Opens a file for reading and writing; creates it when <paramref name="create"/> is true.</summary>
     IDiskFile Open(string path, bool create);
 
-    /// <summary>Whether the file exists. A lookup that fails throws.</summary>
+    /// <summary>Whether the file exists. Unlike File.Exists, it throws if the lookup itself fails.</summary>
     bool Exists(string path);
 
     /// <summary>
@@ -36,7 +36,7 @@ public interface IDisk
     void SyncDirectory(string path);
 
     /// <summary>Takes an exclusive lock that the system releases when the process ends.</summary>
-    /// <returns>Null when another process holds it.</returns>
+    /// <returns>Null if another process holds the lock.</returns>
     IDisposable? TryLock(string path);
 }
 
@@ -63,6 +63,6 @@ public interface IDiskFile : IDisposable
 }
 
 /// <summary>
-/// A sync that failed: the node must stop at once, acknowledge nothing and never sync the same file again.
+/// Thrown when a sync fails. The node must stop at once, acknowledge nothing and never sync the same file again.
 /// </summary>
 public sealed class SyncFailedException(string message, Exception? inner = null) : IOException(message, inner);

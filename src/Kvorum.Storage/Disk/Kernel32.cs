@@ -14,7 +14,7 @@ internal static partial class Kernel32
     public const int WriteProtected = Facility | 19;
     public const int SharingViolation = Facility | 32;
 
-    /// <summary>HRESULT_FROM_WIN32 adds this to an error code.</summary>
+    /// <summary>The bits that HRESULT_FROM_WIN32 adds to a Win32 error code.</summary>
     public const int Facility = unchecked((int)0x8007_0000);
 
     private const int InvalidFunction = Facility | 1;
@@ -48,8 +48,8 @@ internal static partial class Kernel32
     }
 
     /// <summary>
-    /// Locks a file by opening it with unshared delete access. That excludes a second lock, and any probe that does not
-    /// share delete access, while the file's text can still be read and written.
+    /// Locks a file by opening it with delete access, which it does not share. A second lock then fails, as does any
+    /// other attempt to open the file without FileShare.Delete. With that flag, the file can still be read and written.
     /// </summary>
     public static int Lock(string path, out SafeFileHandle handle)
     {
@@ -67,7 +67,7 @@ internal static partial class Kernel32
 
     private static int Result(bool hasSucceeded) => hasSucceeded ? 0 : Facility | Marshal.GetLastPInvokeError();
 
-    /// <summary>The form of a path that may be longer than 260 characters.</summary>
+    /// <summary>Converts a path to the extended-length form, which may be longer than 260 characters.</summary>
     private static string Extended(string path) => Path.GetFullPath(path) switch
     {
         ['\\', '\\', '?' or '.', ..] full => full,
@@ -75,7 +75,8 @@ internal static partial class Kernel32
         var full => $@"\\?\{full}",
     };
 
-    // The values of FileShare, and of FileMode up to OpenOrCreate, are those of Windows.
+    // FileShare, and FileMode up to OpenOrCreate, have the same values as the Win32 constants, so they are passed as
+    // is.
     [LibraryImport("kernel32", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]
     private static partial SafeFileHandle CreateFileW(
         string path, int access, FileShare share, nint security, FileMode mode, int flags, nint template);

@@ -19,7 +19,7 @@ internal static partial class Libc
 
     private const int ExclusiveWithoutWaiting = 2 | 4; // LOCK_EX | LOCK_NB, the same on Linux and macOS.
     private const int Unlocked = 8; // LOCK_UN
-    private const int FullSync = 51; // F_FULLFSYNC, macOS: fsync alone stops at the drive's cache there.
+    private const int FullSync = 51; // F_FULLFSYNC on macOS, where fsync alone does not flush the drive's cache.
 
     public static int WouldBlock => OperatingSystem.IsMacOS() ? 35 : 11;
 
@@ -84,7 +84,7 @@ internal static partial class Libc
     /// </summary>
     public static void Unlock(SafeFileHandle file) => _ = Lock(file, Unlocked);
 
-    /// <summary>Opens a path; the caller looks at IsInvalid and the last error.</summary>
+    /// <summary>Opens a path, and retries on EINTR. The caller must check IsInvalid and the last error.</summary>
     private static SafeFileHandle Open(string path, int flags, int mode)
     {
         while (true)
@@ -99,7 +99,9 @@ internal static partial class Libc
         }
     }
 
-    /// <summary>The inodes that this user may still take. Null if the file system has no fixed number.</summary>
+    /// <summary>
+    /// Returns the number of inodes available to this user; null if the file system has no fixed number.
+    /// </summary>
     /// <remarks>Only for 64-bit Linux, where <c>struct statvfs</c> starts with eight 64-bit fields.</remarks>
     public static ulong? FreeInodes(string path)
     {
@@ -110,7 +112,7 @@ internal static partial class Libc
 
     private static int ErrorOf(int result) => result == 0 ? 0 : NonZero(Marshal.GetLastPInvokeError());
 
-    private static int NonZero(int error) => error == 0 ? 5 : error; // 5: EIO.
+    private static int NonZero(int error) => error == 0 ? 5 : error; // Report EIO (5) if a failed call left errno at 0.
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int OpenRaw(string path, int flags, int mode);

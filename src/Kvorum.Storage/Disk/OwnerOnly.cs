@@ -35,8 +35,8 @@ public static class OwnerOnly
     }
 
     /// <summary>
-    /// Stops a directory from inheriting access for all users, as it does under C:\ or C:\ProgramData. What an
-    /// operator granted on the directory itself, or to other accounts on a parent, stays.
+    /// Stops a directory from inheriting access for all users, as it does under C:\ or C:\ProgramData. Rights that an
+    /// operator granted on the directory itself, or to specific accounts on a parent, are kept.
     /// </summary>
     [SupportedOSPlatform("windows")]
     internal static void Restrict(DirectoryInfo directory)

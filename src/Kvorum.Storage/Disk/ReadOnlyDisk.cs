@@ -19,7 +19,9 @@ public sealed class ReadOnlyDisk : IDisk
 
     public void SyncDirectory(string path) => throw Misuse(path);
 
-    /// <summary>Locks an existing file against <see cref="FileDisk.TryLock"/>, but not against other readers.</summary>
+    /// <summary>
+    /// Takes a shared lock on an existing file. It excludes <see cref="FileDisk.TryLock"/>, but not other readers.
+    /// </summary>
     public IDisposable? TryLock(string path) => SystemDisk.TryLockShared(path);
 
     private static InvalidOperationException Misuse(string path) => new($"{path}: this disk is read-only.");

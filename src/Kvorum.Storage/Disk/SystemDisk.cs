@@ -9,7 +9,7 @@ internal sealed class SystemDisk : IDisk
 {
     private const UnixFileMode FileMode600 = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode700 = FileMode600 | UnixFileMode.UserExecute;
-    private const UnixFileMode ParentMode777 = (UnixFileMode)0b111_111_111; // Less the umask, as with mkdir -p.
+    private const UnixFileMode ParentMode777 = (UnixFileMode)0b111_111_111; // The umask applies, as with mkdir -p.
 
     /// <summary>The longest back-off while a file is busy. The waits double, and total about 4 s.</summary>
     private const int BusyWaitMillisecondsMax = 2048;
@@ -177,7 +177,8 @@ internal sealed class SystemDisk : IDisk
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException
             or InvalidOperationException)
         {
-            // Another user owns it, or the file system has no modes. What this process creates is private anyway.
+            // Ignore the error: another user owns the path, or the file system has no permissions. Files that this
+            // process creates are private anyway.
         }
     }
 

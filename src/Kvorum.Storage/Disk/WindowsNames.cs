@@ -145,7 +145,7 @@ internal sealed class WindowsNames(IDisk disk) : IDisk
         catch (IOException e) when (e.HResult is Kernel32.AccessDenied or Kernel32.SharingViolation
             || DiskErrors.IsFull(e))
         {
-            // It is still open, here or in another program, or the disk is full. The next listing tries again.
+            // The file is still open in some process, or the disk is full. The next call of List retries the deletion.
         }
     }
 }

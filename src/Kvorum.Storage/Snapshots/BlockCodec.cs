@@ -2,7 +2,7 @@ using ZstdSharp;
 
 namespace Kvorum.Storage;
 
-/// <summary>Compresses independent blocks with Zstandard (RFC 8878). One thread at a time.</summary>
+/// <summary>Compresses independent blocks with Zstandard (RFC 8878). Not thread-safe.</summary>
 public sealed class BlockCodec : IDisposable
 {
     private const int Level = 1;
@@ -14,7 +14,7 @@ public sealed class BlockCodec : IDisposable
     private Decompressor? _decompressor;
     private long _skippedBytes;
 
-    /// <summary>Writes the block compressed if that saves a quarter, and otherwise as it is.</summary>
+    /// <summary>Writes the block compressed if that saves at least a quarter, and otherwise uncompressed.</summary>
     /// <param name="output">At least as long as the block, and not overlapping it.</param>
     /// <returns>The bytes written, which are fewer than the block's only if it was compressed.</returns>
     public int Encode(ReadOnlySpan<byte> block, Span<byte> output)
@@ -37,8 +37,10 @@ public sealed class BlockCodec : IDisposable
         return block.Length;
     }
 
-    /// <summary>Reverses <see cref="Encode"/>. Its memory does not depend on the input.</summary>
-    /// <returns>False unless <paramref name="stored"/> holds a block of exactly that length.</returns>
+    /// <summary>Reverses <see cref="Encode"/>. Its memory use does not depend on the input.</summary>
+    /// <returns>
+    /// False unless <paramref name="stored"/> decodes to exactly the length of <paramref name="block"/>.
+    /// </returns>
     public bool TryDecode(ReadOnlySpan<byte> stored, Span<byte> block)
     {
         if (stored.Length >= block.Length)

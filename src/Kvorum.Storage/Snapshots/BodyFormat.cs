@@ -6,6 +6,9 @@ internal enum BodyFormat : uint
     Plain = 1,
     Compressed = 2,
 
-    /// <summary>An engine's files. Such a snapshot is only sent, and never stored under a snapshot's name.</summary>
+    /// <summary>
+    /// The body holds the storage engine's own files. Such a snapshot exists only for transfer to a peer, and is never
+    /// stored under a snapshot's file name.
+    /// </summary>
     Files = 3,
 }

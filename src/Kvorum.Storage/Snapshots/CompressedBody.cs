@@ -20,7 +20,9 @@ internal sealed class CompressedBody : IDisposable
     private int _start;
     private int _end;
 
-    /// <summary>Fills the buffer, except at the end of the input.</summary>
+    /// <summary>
+    /// Reads into the buffer and returns the byte count, which is short only at the end of the input.
+    /// </summary>
     public delegate int Source(Span<byte> buffer);
 
     public void Write(ReadOnlySpan<byte> bytes, Action<ReadOnlySpan<byte>> sink)
@@ -54,7 +56,7 @@ internal sealed class CompressedBody : IDisposable
         _end = 0;
     }
 
-    /// <summary>Fills the buffer as far as the body goes.</summary>
+    /// <summary>Reads decompressed bytes until the buffer is full or the body ends, and returns their count.</summary>
     /// <exception cref="InvalidDataException">A block is malformed.</exception>
     public int Read(Span<byte> buffer, Source source)
     {

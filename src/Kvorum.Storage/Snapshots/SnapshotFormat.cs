@@ -76,7 +76,10 @@ internal static class SnapshotFormat
         }
     }
 
-    /// <summary>The header's bytes; <paramref name="salt"/> is its checksum.</summary>
+    /// <summary>
+    /// Encodes a header. <paramref name="salt"/> receives its checksum, which seeds the checksums of the chunks and the
+    /// footer.
+    /// </summary>
     public static byte[] WriteHeader(
         GroupId group, EntryId lastIncluded, Membership membership, BodyFormat format, out uint salt)
     {
@@ -143,7 +146,7 @@ internal static class SnapshotFormat
     public static BodyFormat FormatOf(ReadOnlySpan<byte> header) =>
         (BodyFormat)BinaryPrimitives.ReadUInt32LittleEndian(header[FormatAt..]);
 
-    /// <summary>The bytes of a whole file that has no body.</summary>
+    /// <summary>Encodes a complete snapshot file that consists of only a header and a footer.</summary>
     public static byte[] WriteWithoutBody(GroupId group, EntryId lastIncluded, Membership membership)
     {
         var header = WriteHeader(group, lastIncluded, membership, BodyFormat.Plain, out var salt);

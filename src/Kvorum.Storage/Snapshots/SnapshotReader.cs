@@ -67,7 +67,7 @@ public sealed class SnapshotReader : IDisposable
         }
     }
 
-    /// <summary>Reads what is left only to verify it.</summary>
+    /// <summary>Reads and discards the rest of the file, in order to verify its checksums.</summary>
     /// <exception cref="SnapshotCorruptException">A checksum does not match.</exception>
     internal void ReadToEnd()
     {

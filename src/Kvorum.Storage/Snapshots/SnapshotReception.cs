@@ -37,7 +37,7 @@ internal sealed class SnapshotReception
         }
         catch (IOException e) when (DiskErrors.IsUnreadable(e))
         {
-            Drop(); // The leader sends it again.
+            Drop(); // Discard the partial file. The leader will send the snapshot again.
         }
     }
 
@@ -54,7 +54,7 @@ internal sealed class SnapshotReception
     /// <summary>
     /// Appends the part of the data that continues the stored bytes. Duplicates and data after a gap are ignored.
     /// </summary>
-    /// <returns>The first byte not stored yet.</returns>
+    /// <returns>The offset of the first byte that is not stored yet.</returns>
     public ulong Add(SnapshotDescriptor snapshot, ulong offset, ReadOnlySpan<byte> data)
     {
         if (snapshot != _snapshot)

@@ -5,11 +5,12 @@ using Kvorum.Raft;
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Raft snapshots of one group on disk: written to a temporary file, synced, renamed, directory synced.
+/// Stores one Raft group's snapshots on disk. Each is written to a temporary file, synced and renamed, and then the
+/// directory is synced.
 /// </summary>
 /// <remarks>
-/// One thread creates, one thread receives, any thread reads. A failed sync (<see cref="SyncFailedException"/>) must
-/// stop the node; other failures of a write leave the older snapshot valid.
+/// One thread may create snapshots, one may receive them, and any thread may read. A failed sync
+/// (<see cref="SyncFailedException"/>) must stop the node. Any other failed write leaves the older snapshot valid.
 /// </remarks>
 public sealed class SnapshotStore
 {
@@ -25,13 +26,14 @@ public sealed class SnapshotStore
     private bool _isWriting;
 
     /// <summary>
-    /// A snapshot of engine files, the snapshot without a body that represents it on disk, and its unlinked file.
+    /// The current snapshot of the engine's own files, if any. <c>Sent</c> describes it to peers, <c>Stored</c> is the
+    /// placeholder without a body that is kept on disk, and <c>File</c> is the open, unlinked file with the data.
     /// </summary>
     private (SnapshotDescriptor Sent, SnapshotDescriptor Stored, IDiskFile File)? _files;
 
     /// <summary>Opens the directory and verifies the snapshots, newest first, until it finds an intact one.</summary>
     /// <exception cref="IOException">
-    /// The disk failed; a damaged snapshot is not a failure, see <see cref="Damaged"/>.
+    /// The disk failed. A corrupt snapshot does not throw, but is reported in <see cref="Damaged"/>.
     /// </exception>
     public SnapshotStore(IDisk disk, string directory, GroupId group)
     {
@@ -62,8 +64,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>
-    /// The corrupt snapshots found at startup, with one sentence per file. The last one found is kept under another
-    /// name.
+    /// One message for each corrupt snapshot found at startup. The last of these files is kept with the suffix
+    /// ".corrupt".
     /// </summary>
     public IReadOnlyList<string> Damaged => _damaged;
 
@@ -71,20 +73,25 @@ public sealed class SnapshotStore
 
     internal GroupId Group { get; }
 
-    /// <summary>Begins a snapshot of this replica's own state; the body follows in chunks. One at a time.</summary>
-    /// <param name="isCompressed">Only builds that support cluster version 5 can read such a file.</param>
+    /// <summary>
+    /// Begins a snapshot of this replica's own state, and returns the writer for its body. Only one snapshot can be
+    /// written at a time.
+    /// </summary>
+    /// <param name="isCompressed">
+    /// Whether to compress the body. Only builds that support cluster version 5 can read such a file.
+    /// </param>
     public SnapshotWriter Create(EntryId lastIncluded, Membership membership, bool isCompressed = false) =>
         Begin(lastIncluded, membership, isCompressed ? BodyFormat.Compressed : BodyFormat.Plain);
 
     /// <summary>
-    /// Begins a snapshot of the files of an engine that is durable up to the entry. It can be sent until a newer
-    /// snapshot replaces it or <see cref="DropFiles"/> is called. After a restart, only a snapshot without a body
-    /// remains.
+    /// Begins a snapshot that holds the files of a storage engine, which must be durable up to
+    /// <paramref name="lastIncluded"/>. It can be sent to peers until a newer snapshot replaces it or
+    /// <see cref="DropFiles"/> is called. After a restart, only a placeholder snapshot without a body remains.
     /// </summary>
     public SnapshotWriter CreateForFiles(EntryId lastIncluded, Membership membership) =>
         Begin(lastIncluded, membership, BodyFormat.Files);
 
-    /// <summary>Whether it came from <see cref="CreateForFiles"/>, and can still be sent.</summary>
+    /// <summary>Whether the snapshot came from <see cref="CreateForFiles"/>, and can still be sent.</summary>
     public bool HoldsFiles(SnapshotDescriptor? snapshot) => FileOf(snapshot) is not null;
 
     /// <summary>
@@ -143,10 +150,10 @@ public sealed class SnapshotStore
         IsPublished(snapshot) ? snapshot.Length : _reception.LengthOf(snapshot);
 
     /// <summary>
-    /// Stores raw bytes of an incoming snapshot at <paramref name="offset"/>; a different descriptor than before starts
-    /// afresh.
+    /// Stores raw bytes of an incoming snapshot at <paramref name="offset"/>. If the descriptor differs from that of
+    /// the previous call, the earlier transfer is discarded.
     /// </summary>
-    /// <returns>The first byte not stored yet.</returns>
+    /// <returns>The offset of the first byte that is not stored yet.</returns>
     public ulong Receive(SnapshotDescriptor snapshot, ulong offset, ReadOnlySpan<byte> data) =>
         IsPublished(snapshot) ? snapshot.Length : _reception.Add(snapshot, offset, data);
 
@@ -183,13 +190,13 @@ public sealed class SnapshotStore
         new(Disk.Open(_reception.BytesPath, create: false), Group, snapshot);
 
     /// <summary>
-    /// Durably records that the engine has taken received files. Any thread, after <see cref="DropReceived"/> and
-    /// before the next transfer.
+    /// Publishes a snapshot without a body, to record durably that the engine has installed the files received from a
+    /// peer. Any thread may call it, after <see cref="DropReceived"/> and before the next transfer.
     /// </summary>
     public void PublishWithoutBody(EntryId lastIncluded, Membership membership) =>
         PublishWithoutBody(_reception.BytesPath, lastIncluded, membership);
 
-    /// <summary>Withdraws a corrupt snapshot, and keeps its file under another name.</summary>
+    /// <summary>Stops offering a corrupt snapshot, and renames its file for inspection.</summary>
     public void SetAside(SnapshotDescriptor snapshot)
     {
         if (HoldsFiles(snapshot))
@@ -209,7 +216,7 @@ public sealed class SnapshotStore
     /// <summary>Deletes the partly or fully received snapshot.</summary>
     public void DropReceived() => _reception.Drop();
 
-    /// <summary>Deletes snapshots older than the newest and leftovers of writes and transfers.</summary>
+    /// <summary>Deletes all snapshots older than the newest, and the leftovers of writes and transfers.</summary>
     /// <param name="inUse">A snapshot that is being sent, and is therefore kept too.</param>
     public void DeleteOld(SnapshotDescriptor? inUse = null)
     {
@@ -357,7 +364,7 @@ public sealed class SnapshotStore
     {
         var candidates = Disk.List(_directory)
             .Where(name => SnapshotFormat.TryParseName(name, Group, out _))
-            .OrderDescending(StringComparer.Ordinal); // The name begins with the index.
+            .OrderDescending(StringComparer.Ordinal); // Newest first, since names sort by log index.
         foreach (var name in candidates)
         {
             try

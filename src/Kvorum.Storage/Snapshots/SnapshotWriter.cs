@@ -50,7 +50,7 @@ public sealed class SnapshotWriter : IDisposable
 
     /// <summary>Appends bytes of the body.</summary>
     /// <exception cref="IOException">
-    /// E.g. the disk is full: dispose the writer, the older snapshot stays valid.
+    /// The write failed, for example on a full disk. Dispose the writer; the older snapshot stays valid.
     /// </exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
@@ -66,7 +66,10 @@ public sealed class SnapshotWriter : IDisposable
         }
     }
 
-    /// <summary>Syncs, renames, syncs the directory. When it returns, the snapshot survives a power failure.</summary>
+    /// <summary>
+    /// Completes the file, syncs and renames it, and syncs the directory. When this returns, the snapshot survives a
+    /// power failure.
+    /// </summary>
     /// <exception cref="SyncFailedException">The data may not be on disk, so the node must stop.</exception>
     public SnapshotDescriptor Publish()
     {
@@ -107,7 +110,7 @@ public sealed class SnapshotWriter : IDisposable
             }
             catch (IOException)
             {
-                // Must not hide the error that ended the write. The next writer or the next start removes the file.
+                // Do not hide the error that aborted the write. The next writer or the next startup removes the file.
             }
 
             _store.Finished();

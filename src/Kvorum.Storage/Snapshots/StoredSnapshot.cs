@@ -29,7 +29,7 @@ public sealed record StoredSnapshot(string Path, GroupId Group, EntryId LastIncl
     }
 
     /// <summary>Verifies the whole file, and opens its body.</summary>
-    /// <exception cref="SnapshotCorruptException">It is damaged.</exception>
+    /// <exception cref="SnapshotCorruptException">The file is corrupt.</exception>
     public SnapshotReader OpenBody(IDisk disk, out Membership membership)
     {
         using var check = new SnapshotReader(disk.Open(Path, create: false), Group, expected: null);

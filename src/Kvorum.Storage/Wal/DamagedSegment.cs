@@ -6,8 +6,8 @@ namespace Kvorum.Storage;
 /// <summary>Opens a segment that may be truncated, have unreadable sectors, or have lost its header.</summary>
 internal static class DamagedSegment
 {
-    /// <param name="owner">Null accepts a segment of any node.</param>
-    /// <returns>A scan whose header is the default if it is damaged.</returns>
+    /// <param name="owner">The expected cluster and node, or null to accept a segment of any node.</param>
+    /// <returns>A scan of the segment. If the segment's header is corrupt, the scan has a default header.</returns>
     /// <exception cref="DataDirectoryException">An intact header names another cluster, node or version.</exception>
     public static WalScan Open(IDiskFile stored, ulong sequence, WalOptions? owner, WalWindow window)
     {
@@ -34,8 +34,8 @@ internal static class DamagedSegment
     }
 
     /// <summary>
-    /// Recovers the salt of a segment whose header is lost. A salt can be derived from each record's checksum, and is
-    /// accepted if two consecutive records agree.
+    /// Recovers the salt (the initial CRC value of the segment's records) when the header is lost. It derives a
+    /// candidate from each record's checksum, and accepts it if two consecutive records give the same one.
     /// </summary>
     private static uint FindSalt(WalScan scan)
     {

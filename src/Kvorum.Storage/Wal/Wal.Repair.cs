@@ -15,7 +15,7 @@ public sealed partial class Wal
     /// replacing those of an earlier repair.
     /// </summary>
     /// <remarks>
-    /// A crash during this call can lose more of the log, so the caller must first give up the vote durably.
+    /// A crash during this call can lose more of the log, so the caller must first durably give up the right to vote.
     /// </remarks>
     public static Wal Rebuild(
         IDisk disk, string directory, string aside, WalOptions options, GroupId group, SalvagedLog kept)
@@ -82,7 +82,7 @@ public sealed partial class Wal
                 if (bytes >= RecordBodyBytesMax)
                 {
                     wal.Append(group, [.. record]);
-                    wal.Sync(); // This sync only bounds the write buffer.
+                    wal.Sync(); // Sync here only to limit the size of the write buffer.
                     record = [];
                     bytes = 0;
                 }

@@ -6,19 +6,20 @@ namespace Kvorum.Storage;
 
 /// <summary>
 /// The write-ahead log, which stores Raft's persistent state: the term, the vote and the entries. It consists of
-/// preallocated segment files with checksummed records (docs/formats.md). The node's log writer appends Raft's writes
-/// and calls <see cref="Sync"/> before they are acknowledged. At startup, <see cref="Open"/> recovers them.
+/// preallocated segment files with checksummed records (docs/formats.md). It sits between Raft, which does no I/O, and
+/// the disk: the node's log writer appends the writes that Raft requests, and calls <see cref="Sync"/> before it
+/// reports them as durable. At startup, <see cref="Open"/> recovers the state.
 /// </summary>
 /// <remarks>
-/// Append only buffers, and Sync writes the buffer with one write and one fdatasync per segment. One thread calls
+/// Append only buffers records. Sync writes the buffer, with one write and one fdatasync per segment. One thread calls
 /// Append, Sync and CutBefore, and any thread may call Read. If Sync fails for any reason other than a full disk, every
 /// later call throws.
 /// </remarks>
 public sealed partial class Wal : IDisposable
 {
     /// <summary>
-    /// The body size at which entries are split into another record, since reading one entry verifies its entire
-    /// record.
+    /// The size above which appended entries are split across several records. Records are kept small because reading
+    /// one entry verifies the checksum of its entire record.
     /// </summary>
     private const int RecordBodyBytesMax = 256 * 1024;
 
@@ -71,7 +72,7 @@ public sealed partial class Wal : IDisposable
     /// <summary>Whether the log was newly created. In a directory that once had a log, this means data loss.</summary>
     public bool WasCreated { get; }
 
-    /// <summary>Bytes of all segments on disk.</summary>
+    /// <summary>The total size of all segment files, including the preallocated spare.</summary>
     public long BytesOnDisk => Interlocked.Read(ref _segmentBytes) + _files.SpareBytes;
 
     /// <summary>
@@ -83,9 +84,9 @@ public sealed partial class Wal : IDisposable
     /// <summary>Whether <see cref="PrepareNextSegment"/> has work to do.</summary>
     public bool NeedsNextSegment => _files.NeedsSpare;
 
-    /// <summary>Opens and verifies the log. A torn tail is truncated, and any other corruption throws.</summary>
+    /// <summary>Opens and verifies the log. A torn final write is discarded, and any other corruption throws.</summary>
     /// <exception cref="WalCorruptException">
-    /// A record in the middle is damaged; nothing was changed on disk.
+    /// A record in the middle of the log is corrupt. Nothing was changed on disk.
     /// </exception>
     public static Wal Open(IDisk disk, string directory, WalOptions options)
     {
@@ -123,7 +124,7 @@ public sealed partial class Wal : IDisposable
         return new RecoveredLog(state.HardState, state.LogStart, entries);
     }
 
-    /// <summary>Buffers term and vote.</summary>
+    /// <summary>Buffers a record with the group's term and vote.</summary>
     public void Append(GroupId group, HardState state)
     {
         ThrowIfUnusable();
@@ -148,7 +149,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Buffers entries with consecutive indexes; a first index at or below the end replaces the tail.
+    /// Buffers entries with consecutive indexes. If the log already holds the first index, they replace all entries
+    /// from that index on.
     /// </summary>
     public void Append(GroupId group, ReadOnlySpan<LogEntry> entries)
     {
@@ -204,9 +206,9 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Truncates the log up to <paramref name="kept"/>, which a durable snapshot must cover. It first writes a
-    /// checkpoint with the term and vote, and then deletes the segments that are no longer needed. If the disk is full,
-    /// they stay until a later <see cref="Sync"/> succeeds.
+    /// Discards the entries up to and including <paramref name="kept"/>, which a durable snapshot must cover. It first
+    /// writes a checkpoint record with the term and vote, and then deletes the segments that are no longer needed. If
+    /// the disk is full, the segments stay until a later <see cref="Sync"/> succeeds.
     /// </summary>
     public void CutBefore(GroupId group, EntryId kept)
     {
@@ -223,16 +225,16 @@ public sealed partial class Wal : IDisposable
             throw new ArgumentException($"Group {group}: the log ends at {state.End}, before {kept}.", nameof(kept));
         }
 
-        Sync(); // Only durable records are in the index, which decides what is still needed.
+        Sync(); // Sync first: the index decides which segments are still needed, and it lists only durable records.
         state.LogStart = kept;
         _index.Truncate(group, kept.Index);
         var lowest = _segments[0].Sequence;
         var needed = _index.LowestSegment(otherwise: _segments[^1].Sequence);
         if (needed > lowest)
         {
-            // Checkpoint every group, since its state may exist only in the old segments. Only the final checkpoint
-            // names the new first segment. A torn write leaves a prefix, so the old segments stay in the log unless all
-            // are durable.
+            // Write a checkpoint for every group, since its state may exist only in the old segments. Only the last
+            // checkpoint, below, names the new first segment. If a crash tears this write, recovery keeps a prefix of
+            // it, so the old segments remain part of the log unless every checkpoint is durable.
             foreach (var (other, otherState) in _groups)
             {
                 AppendCheckpoint(new GroupId(other), otherState, lowest);
@@ -245,7 +247,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Reads durable entries from <paramref name="from"/> on: at least one, then up to <paramref name="bytesMax"/>.
+    /// Reads durable entries, starting at <paramref name="from"/>. It returns up to <paramref name="bytesMax"/> bytes
+    /// of them, but at least one entry.
     /// </summary>
     /// <returns>An empty list if <paramref name="from"/> was truncated or is past the end.</returns>
     /// <exception cref="WalCorruptException">A record has become corrupt since it was written or recovered.</exception>
@@ -267,7 +270,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Creates and zero-fills the next segment if there is none ready; call it off the hot path, from one thread.
+    /// Creates and zero-fills a spare segment unless one is ready, so that <see cref="Sync"/> need not do so. Call it
+    /// from one background thread.
     /// </summary>
     public void PrepareNextSegment()
     {
@@ -300,7 +304,7 @@ public sealed partial class Wal : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // Without the final record, the next startup recovers as after a crash.
+            // A full disk is harmless here. Without the final record, the next startup recovers as after a crash.
         }
         finally
         {
@@ -397,8 +401,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Ends the batch with the current term and vote, even if they are unchanged. If an earlier record is later
-    /// corrupted, this proves that no vote was lost with it (docs/formats.md, Mending).
+    /// Ends the batch with the current term and vote, even if they are unchanged. If an earlier record becomes corrupt,
+    /// this copy lets a repair be sure that no vote was lost with it (docs/formats.md, "Mending").
     /// </summary>
     private void RepeatHardStates()
     {
@@ -437,7 +441,8 @@ public sealed partial class Wal : IDisposable
     }
 
     /// <summary>
-    /// Creates the next segment, and only then seals the full one, so that a seal proves that a successor exists.
+    /// Creates the next segment, and only then ends the full one with a seal record. A seal therefore proves that a
+    /// successor exists, which lets recovery detect a missing newest segment.
     /// </summary>
     private void Roll(in WalSegmentHeader header)
     {
@@ -483,7 +488,9 @@ public sealed partial class Wal : IDisposable
         }
 
         _batch.Abandon();
-        _deletable = 0; // The checkpoint that allows a deletion may have been in the batch.
+
+        // Cancel any pending deletion, since the checkpoint that allows it may have been in the discarded batch.
+        _deletable = 0;
         _needsHardState.Clear();
         if (_batch.FreeBytes >= WalRecordHeader.Bytes)
         {
@@ -514,7 +521,9 @@ public sealed partial class Wal : IDisposable
     }
 }
 
-/// <summary>A corrupt record that is not a torn tail. The node must not vote with the remaining log.</summary>
+/// <summary>
+/// Thrown for corruption of the log other than a torn final write. The node must not vote with what remains of the log.
+/// </summary>
 public sealed class WalCorruptException : IOException
 {
     public WalCorruptException(string file, long offset, string expected, string found)
@@ -529,7 +538,7 @@ public sealed class WalCorruptException : IOException
     public long Offset { get; }
 }
 
-/// <summary>What the log held for one group when it was opened.</summary>
+/// <summary>One group's state, as recovered when the log was opened.</summary>
 /// <param name="LogStart">The entry just before the first one kept.</param>
 /// <param name="Entries">
 /// The verified entries. They are read from disk on demand, by one thread, and are valid until the log is truncated.

@@ -6,8 +6,8 @@ namespace Kvorum.Storage;
 /// Buffers the records for the next sync in their on-disk format. It has one buffer, with one part per segment.
 /// </summary>
 /// <remarks>
-/// A record's offset, durable horizon and checksum chain are known when it is appended, so a sync only has to write the
-/// bytes.
+/// A record's whole header is known when it is appended: its offset, the offset up to which the segment is durable, and
+/// the previous record's checksum. So a sync only has to write the bytes.
 /// </remarks>
 internal sealed class WalBatch
 {
@@ -166,7 +166,7 @@ internal sealed class WalPart(ulong sequence, long segmentBytes, long fileOffset
 
     public uint Salt => salt;
 
-    /// <summary>The header of the segment to be made; null for the segment that is already there.</summary>
+    /// <summary>The header of the new segment to create for this part; null if the segment already exists.</summary>
     public WalSegmentHeader? Header { get; init; }
 
     public int BufferStart { get; init; }

@@ -6,27 +6,28 @@ namespace Kvorum.Storage;
 /// Creates and deletes segment files. A new file is zero-filled and synced before it gets its final name.
 /// </summary>
 /// <remarks>
-/// The writer calls <see cref="Create"/>, one other thread may call <see cref="PrepareSpare"/>; the lock covers only
-/// the hand-over of the finished spare.
+/// The log's writer calls <see cref="Create"/>, and one other thread may call <see cref="PrepareSpare"/> to preallocate
+/// the next segment. The lock guards only the state of that spare, and is not held while it is filled.
 /// </remarks>
 internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
 {
     /// <summary>
-    /// Zeros are written in pieces of this size. Linux sizes page cache folios by the write that creates them, and each
-    /// later sync walks a whole folio.
+    /// The size of each write that zero-fills a segment. It is small because Linux sizes page cache folios by the write
+    /// that creates them, and every later sync has to process a whole folio.
     /// </summary>
     private const int ZeroBytesPerWrite = 64 * 1024;
 
     private static readonly byte[] Zeros = new byte[ZeroBytesPerWrite]; // Never modified.
 
     /// <summary>
-    /// The bytes of zeros per sync, so that the log's own syncs never wait for an entire segment to be flushed.
+    /// How many bytes of zeros are written between syncs, so that the log's own syncs never wait for an entire segment
+    /// to be flushed.
     /// </summary>
     private const int ZeroBytesPerSync = 8 * 1024 * 1024;
 
     /// <summary>
-    /// The bytes of zeros per sync for the spare segment. It is filled concurrently with log syncs, which may wait for
-    /// this much data.
+    /// How many bytes of zeros are written to the spare segment between syncs. It is small because the spare is filled
+    /// in the background, and a concurrent sync of the log may have to wait for this much data.
     /// </summary>
     private const int SpareBytesPerSync = 1024 * 1024;
 
@@ -148,7 +149,9 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
         _ready.Add((name, sequence, size));
     }
 
-    /// <summary>Makes the segment that <paramref name="header"/> describes, durably. May be retried.</summary>
+    /// <summary>
+    /// Durably creates the segment that <paramref name="header"/> describes. The call may be retried.
+    /// </summary>
     public WalSegment Create(in WalSegmentHeader header)
     {
         MakeReady(header);
@@ -210,7 +213,8 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
     }
 
     /// <returns>
-    /// Whether the file is ready. A spare of an outdated size is also taken, but must be filled again.
+    /// True if the spare segment was renamed to <paramref name="name"/> and has the right size. A spare of an outdated
+    /// size is renamed too, but the result is false, so that the caller fills it again.
     /// </returns>
     private bool TryTakeSpare(ulong sequence, long size, string name)
     {
@@ -222,7 +226,7 @@ internal sealed class WalFiles(IDisk disk, string directory, WalOptions options)
                 return false;
             }
 
-            // Rename it now, because the next spare may be ready before this one has a header.
+            // Rename the spare at once, since the next spare may need its name before this one has become a segment.
             disk.Rename(PathOf(SpareName), PathOf(name));
             _hasSpare = false;
             return size == _spareBytes;

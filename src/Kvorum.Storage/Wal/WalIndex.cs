@@ -56,8 +56,9 @@ internal sealed class WalIndex
     }
 
     /// <summary>
-    /// The records from the one that holds <paramref name="from"/> on, until they hold at least
-    /// <paramref name="bytesMax"/>. Their segments are leased: the caller returns them.
+    /// Returns consecutive records, starting with the one that holds <paramref name="from"/>, until they total at least
+    /// <paramref name="bytesMax"/> bytes. Each record's segment is leased to keep its file open, and the caller must
+    /// return it.
     /// </summary>
     public List<WalLocation> Lease(GroupId group, LogIndex from, int bytesMax)
     {

@@ -120,7 +120,9 @@ internal sealed class WalIntactRanges(IDisk disk, WalFiles files, WalOptions opt
 
             if (next < 0)
             {
-                // The next header verifies an older segment's end. The newest segment must end in zeros.
+                // No intact record follows. For an older segment, the next segment's header confirms the end. The
+                // newest
+                // segment must end in zeros, and must have no gap that could be a torn write.
                 return !isNewest || (written <= offset && unprovenAt < 0);
             }
 
@@ -196,7 +198,7 @@ internal sealed class WalRangeReplay(IDisk disk, GroupId group)
         _hardState = null;
     }
 
-    /// <returns>False when the record does not fit what came before.</returns>
+    /// <returns>False if the record is malformed or inconsistent with the earlier records.</returns>
     public bool TryAdd(in WalRecordHeader record, WalScan scan)
     {
         if (record.Group != group)

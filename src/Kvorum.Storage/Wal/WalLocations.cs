@@ -34,7 +34,7 @@ internal sealed class WalLocations
 
     public int Count => _items.Count == 0 ? 0 : (int)_items[^1].Last.Next.CountSince(First);
 
-    /// <summary>Whether entries from <paramref name="first"/> on would leave no gap.</summary>
+    /// <summary>Whether entries that start at <paramref name="first"/> can be added without leaving a gap.</summary>
     public bool Reaches(LogIndex first) => _items.Count == 0 || first <= _items[^1].Last.Next;
 
     /// <summary>Adds a record that extends the entries or replaces their tail.</summary>

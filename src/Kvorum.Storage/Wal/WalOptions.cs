@@ -11,15 +11,20 @@ public sealed record WalOptions
     /// <summary>The largest segment, in bytes.</summary>
     public const long SegmentBytesMax = 1024L * 1024 * 1024;
 
-    /// <summary>Size of a full-grown segment file in bytes, zero-filled before use. Default 64 MiB.</summary>
+    /// <summary>
+    /// The size in bytes up to which segment files grow. Each is zero-filled before use. Default 64 MiB.
+    /// </summary>
     public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>Segments double from this size, so that a new node starts quickly and takes little disk.</summary>
+    /// <summary>
+    /// The size of the first segment. Each later one is twice as large, up to <see cref="SegmentBytes"/>, so that a new
+    /// node starts quickly and uses little disk space.
+    /// </summary>
     internal long FirstSegmentBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// Whether to treat a torn tail as corruption. Set it if corruption was found earlier, since that can look like a
-    /// torn write.
+    /// Whether to treat a torn final write as corruption. Set it if corruption was found earlier, because corruption
+    /// near the end of the log can look like a torn write.
     /// </summary>
     public bool RefusesTornTail { get; init; }
 

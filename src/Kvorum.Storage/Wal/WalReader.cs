@@ -9,7 +9,8 @@ namespace Kvorum.Storage;
 internal static class WalReader
 {
     /// <summary>
-    /// Entries from <paramref name="from"/> on, at least one, then up to <paramref name="bytesMax"/> encoded bytes.
+    /// Reads entries starting at <paramref name="from"/>, up to <paramref name="bytesMax"/> encoded bytes but at least
+    /// one entry.
     /// </summary>
     public static IReadOnlyList<LogEntry> Read(
         GroupId group, IReadOnlyList<WalLocation> locations, LogIndex from, int bytesMax)

@@ -76,15 +76,15 @@ internal readonly record struct WalRecordHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(output[FirstAt..], First.Value);
     }
 
-    /// <param name="input">The bytes from the record on, to the end of what may be read.</param>
+    /// <param name="input">The readable bytes, starting at the record. The record must fit within them.</param>
     public static bool TryRead(ReadOnlySpan<byte> input, ulong segment, uint offset, out WalRecordHeader header) =>
         TryRead(input, input.Length, segment, offset, out header);
 
     /// <summary>
-    /// Reads a header that belongs at <paramref name="offset"/> of <paramref name="segment"/>; the checksum is still to
-    /// be checked.
+    /// Reads a record header, and checks that it names this <paramref name="segment"/> and <paramref name="offset"/>.
+    /// It does not verify the checksum.
     /// </summary>
-    /// <param name="available">How many bytes the record may take at most.</param>
+    /// <param name="available">The maximum size of the record, in bytes.</param>
     public static bool TryRead(
         ReadOnlySpan<byte> input, long available, ulong segment, uint offset, out WalRecordHeader header)
     {

@@ -10,7 +10,7 @@ internal sealed class WalGroup
     /// <summary>The entry just before the first one kept.</summary>
     public EntryId LogStart { get; set; }
 
-    /// <summary>The last entry's index, or that of <see cref="LogStart"/>.</summary>
+    /// <summary>The last entry's index, or that of <see cref="LogStart"/> if there are no entries.</summary>
     public LogIndex End { get; set; }
 }
 
@@ -37,7 +37,7 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     public IReadOnlyList<WalScan> Scans => _scans;
 
     /// <summary>Reads, verifies and replays all segments.</summary>
-    /// <exception cref="WalCorruptException">Something durable is damaged or missing.</exception>
+    /// <exception cref="WalCorruptException">Data that was once durable is corrupt or missing.</exception>
     public void Read()
     {
         try
@@ -65,8 +65,9 @@ internal sealed class WalRecovery(IDisk disk, WalFiles files, WalOptions options
     /// Prepares the files for appending: clears a torn tail and finishes any interrupted rotation or deletion.
     /// </summary>
     /// <remarks>
-    /// A killed process leaves names and bytes that are visible but not durable. Each is synced before anything relies
-    /// on it: the newest segment's name before the seal that announces it, a checkpoint before the deletion it allows.
+    /// A killed process can leave file names and data that are visible but not durable, so each is synced before
+    /// anything relies on it. The newest segment's name is synced before its predecessor is sealed, and a checkpoint
+    /// before the old segments are deleted.
     /// </remarks>
     public void Repair()
     {

@@ -34,10 +34,10 @@ public sealed class WalRemains
     /// </summary>
     public bool IsEndKnown => _isClosed && (_open is not null || _problems.Count == 0);
 
-    /// <summary>The first corruptions found, with one sentence each.</summary>
+    /// <summary>One message for each corruption found, up to a limit of 20.</summary>
     public IReadOnlyList<string> Problems => _problems;
 
-    /// <param name="owner">Null accepts the node that the first intact header names.</param>
+    /// <param name="owner">The expected cluster and node; null to take them from the first intact header.</param>
     /// <exception cref="DataDirectoryException">A segment of another cluster, node or version.</exception>
     public static WalRemains Read(
         IDisk disk, string directory, WalOptions? owner, GroupId group, CancellationToken cancel)
@@ -78,7 +78,10 @@ public sealed class WalRemains
         return remains;
     }
 
-    /// <summary>The entries that continue a committed state, up to the first missing one; read on demand.</summary>
+    /// <summary>
+    /// Returns the entries that follow <paramref name="committed"/>, up to the first missing one. They are read from
+    /// disk on demand.
+    /// </summary>
     public IEnumerable<LogEntry> After(EntryId committed)
     {
         var last = committed;
@@ -93,8 +96,8 @@ public sealed class WalRemains
                 continue;
             }
 
-            // After corruption, only the terms show whether a range continues the log: a leader never overwrites its
-            // own entries.
+            // Use a range only if it continues the entries found so far. If the entry before it was lost, only the
+            // terms can show that: a leader never overwrites its own entries, so equal terms mean the same log.
             var entries = run.Entries.ToEntries(_disk, _group);
             var next = (int)last.Index.Next.CountSince(run.First);
             var follows = (next > 0 ? entries[next - 1].Id : run.Previous) is { } previous

@@ -12,7 +12,7 @@ internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex inde
 {
     private bool _isComplete = firstSegment == 1;
 
-    /// <summary>Whether the replayed state is complete, with nothing missing before it.</summary>
+    /// <summary>Whether the replayed state is complete, meaning that it depends on no deleted segment.</summary>
     public bool IsComplete => _isComplete;
 
     /// <summary>Replays the records that the scan found intact.</summary>
@@ -122,7 +122,9 @@ internal sealed class WalReplay(SortedList<uint, WalGroup> groups, WalIndex inde
         return true;
     }
 
-    /// <summary>Whether every group's entries follow its log start: nothing that is still needed was deleted.</summary>
+    /// <summary>
+    /// Whether each group's first entry directly follows its log start, so that no needed entry was deleted.
+    /// </summary>
     private bool AreAllComplete()
     {
         foreach (var (id, group) in groups)

@@ -9,7 +9,7 @@ namespace Kvorum.Storage;
 /// unknown.
 /// </param>
 /// <param name="LogStart">The entry just before the first one kept.</param>
-/// <param name="Entries">Entries before the damage: this log as it was at an earlier moment.</param>
+/// <param name="Entries">The entries before the corruption. They form an earlier state of this log.</param>
 /// <param name="LastSeen">
 /// The highest index in any intact record, even after the corruption; 0 if there is none.
 /// </param>
@@ -82,7 +82,7 @@ internal sealed class WalSalvage(IDisk disk, WalFiles files, WalOptions options,
         }
         catch (WalCorruptException)
         {
-            // The records before the break in the chain remain valid.
+            // Stop at the broken checksum chain. The records before it remain valid.
         }
     }
 

@@ -64,7 +64,7 @@ internal sealed class WalScan(WalSegment segment, WalSegmentHeader header, WalWi
         window.Read(segment.File, segment.Size, offset, length);
 }
 
-/// <summary>The one buffer through which all segments are read; it grows to the largest record.</summary>
+/// <summary>The read buffer that the scans of all segments share. It grows to fit the largest record.</summary>
 internal sealed class WalWindow
 {
     public const int Bytes = 1024 * 1024;

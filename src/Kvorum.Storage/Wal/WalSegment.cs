@@ -33,7 +33,8 @@ internal readonly record struct WalSegmentHeader(
     private static ReadOnlySpan<byte> Magic => "KVWAL01\0"u8;
 
     /// <summary>
-    /// Writes the header and returns its checksum, which salts the records' checksums and starts their chain.
+    /// Writes the header and returns its checksum. That value seeds the checksums of the segment's records, and is the
+    /// first link in their checksum chain.
     /// </summary>
     public uint Write(Span<byte> output)
     {
@@ -53,7 +54,7 @@ internal readonly record struct WalSegmentHeader(
     }
 
     /// <summary>Reads and checks the header at the start of a segment.</summary>
-    /// <exception cref="WalCorruptException">It is damaged.</exception>
+    /// <exception cref="WalCorruptException">The header is corrupt.</exception>
     /// <exception cref="DataDirectoryException">
     /// The header is intact but belongs to another cluster, node or version, so the log must not be repaired.
     /// </exception>
@@ -122,12 +123,12 @@ internal sealed class WalSegment(IDiskFile file, ulong sequence, long size, uint
     /// <summary>Length of the file in bytes.</summary>
     public long Size => size;
 
-    /// <summary>The header's checksum, from which every record's checksum starts.</summary>
+    /// <summary>The header's checksum, which is the initial CRC value of every record in the segment.</summary>
     public uint Salt => salt;
 
     public static string NameOf(ulong sequence) => sequence.ToString("x16", CultureInfo.InvariantCulture) + ".wal";
 
-    /// <summary>The sequence number in a segment's file name.</summary>
+    /// <summary>Parses the sequence number from a segment's file name; false if it is not such a name.</summary>
     public static bool TryParseName(string name, out ulong sequence)
     {
         sequence = 0;

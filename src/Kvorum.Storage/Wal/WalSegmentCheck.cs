@@ -4,7 +4,7 @@ namespace Kvorum.Storage;
 /// Verifies one segment's records, and decides whether they stop at its true end or at corruption (docs/formats.md,
 /// "Opening").
 /// </summary>
-/// <param name="scan">Receives the records.</param>
+/// <param name="scan">The segment's scan, which is advanced over the intact records.</param>
 /// <param name="next">The header of the segment after this one; null when this is the newest.</param>
 internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
 {
@@ -15,7 +15,7 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
 
     private string Path => scan.Segment.File.Path;
 
-    /// <exception cref="WalCorruptException">Something that was durable is damaged.</exception>
+    /// <exception cref="WalCorruptException">Data that was once durable is corrupt or missing.</exception>
     public void Run()
     {
         Walk();
