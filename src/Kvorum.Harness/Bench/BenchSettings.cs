@@ -5,7 +5,7 @@ internal enum LoadOperation
 {
     Put = 0,
 
-    /// <summary>Reads one key, linearizably.</summary>
+    /// <summary>A linearizable read of one key, or of several with --range-keys.</summary>
     Range = 1,
 
     /// <summary>Reads from the contacted node's local, possibly stale state.</summary>
@@ -14,13 +14,13 @@ internal enum LoadOperation
     /// <summary>Writes a key if it exists, else reads it.</summary>
     Txn = 3,
 
-    /// <summary>One writer; the others watch.</summary>
+    /// <summary>One writer updates a key that all clients watch.</summary>
     Watch = 4,
 
-    /// <summary>One put in five, the rest linearizable ranges.</summary>
+    /// <summary>A mix of 20% puts and 80% linearizable reads.</summary>
     Mixed = 5,
 
-    /// <summary>Writes every key once, in their order.</summary>
+    /// <summary>Writes every key once, in key order.</summary>
     Fill = 6,
 }
 
@@ -62,7 +62,7 @@ internal sealed record BenchSettings(
     /// <summary>Whether the keys already exist from an earlier run.</summary>
     public bool IsFilled { get; init; }
 
-    /// <summary>How many keys a range reads, from the chosen one on.</summary>
+    /// <summary>The number of consecutive keys that a range request reads, starting at a randomly chosen key.</summary>
     public int RangeKeys { get; init; } = 1;
 
     /// <summary>The number of key names to generate, including those that serve only as range ends.</summary>

@@ -4,7 +4,7 @@ using Kvorum.Harness.Bench.Http2;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>One connection with its callers; each has one call in flight.</summary>
+/// <summary>A gRPC connection that several benchmark callers share. Each caller has one call in flight.</summary>
 internal sealed class CallerLink : GrpcLink
 {
     /// <summary>The back-off after a failed call, as a real client would use.</summary>
@@ -30,7 +30,7 @@ internal sealed class CallerLink : GrpcLink
         }
     }
 
-    /// <summary>Calls until the measurement is over and every call has ended.</summary>
+    /// <summary>Sends the callers' requests until the measurement is over and every call has completed.</summary>
     public void Run()
     {
         foreach (var caller in _callers)

@@ -2,8 +2,10 @@ using System.Diagnostics.Tracing;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Listens to the runtime for the longest single pause of the garbage collector.</summary>
-/// <remarks>The total is known without events, but the runtime keeps only the pauses of the last collection.</remarks>
+/// <summary>Measures the longest single garbage collection pause by listening to runtime events.</summary>
+/// <remarks>
+/// Events are needed because the GC API reports only the total pause time and the pauses of the last collection.
+/// </remarks>
 internal sealed class CollectorPauses : EventListener
 {
     private const string RuntimeSource = "Microsoft-Windows-DotNETRuntime";

@@ -16,7 +16,8 @@ internal sealed class EtcdCall
     private const int ValuesBeginMax = 1 << 20;
 
     /// <summary>
-    /// Random bytes from which each key gets a different slice as its value, because disk engines compress data.
+    /// Random bytes, of which each key gets a different slice as its value. Identical values would flatter storage
+    /// engines that compress their data.
     /// </summary>
     private static readonly byte[] _values = KeyPreloader.Value(ValuesBeginMax + BenchSettings.ValueBytesMax);
 
@@ -58,7 +59,7 @@ internal sealed class EtcdCall
         new RangeRequest { Key = AnyKey, RangeEnd = isOneKey ? ByteString.Empty : AnyEnd, Serializable = isLocal },
         responseBytesMin: LoadTarget.KeyBytes + valueBytes);
 
-    /// <summary>Writes a key if it exists, else reads it.</summary>
+    /// <summary>Creates a transaction that writes a key if it exists, and otherwise reads it.</summary>
     public static EtcdCall Update(byte[] value)
     {
         var exists = new Compare

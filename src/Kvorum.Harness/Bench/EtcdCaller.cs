@@ -23,7 +23,8 @@ internal sealed class EtcdCaller(
         ? null
         : $"a response of {ResponseBytes} bytes instead of {_call.ResponseBytesMin} or more";
 
-    /// <returns>False when there is nothing more to do.</returns>
+    /// <summary>Prepares the caller's next request.</summary>
+    /// <returns>False if the measurement needs no more calls.</returns>
     public bool TryNext(LoadControl stage, out EtcdCall call, out byte[] request)
     {
         var isNext = stage.TryNext(ref _random, out var key, out var isPut);

@@ -58,7 +58,7 @@ internal sealed class EtcdTarget(IReadOnlyList<Uri> endpoints, NetworkCredential
         var threads = new Task[connections];
         for (var i = 0; i < connections; i++)
         {
-            // Callers i, i + connections, i + 2 · connections, …
+            // Connection i carries the callers numbered i, i + connections, i + 2 · connections, and so on.
             var first = i;
             var count = ((clients - first - 1) / connections) + 1;
             var tally = new Tally();

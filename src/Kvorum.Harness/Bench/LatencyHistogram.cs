@@ -55,7 +55,10 @@ internal sealed class LatencyHistogram
         return TimeSpan.Zero;
     }
 
-    /// <summary>How many durations lie between a power of two and the next, the shortest first.</summary>
+    /// <summary>
+    /// Returns the number of samples in each power-of-two range of durations, with the range's upper bound, shortest
+    /// range first.
+    /// </summary>
     public IReadOnlyList<(TimeSpan Below, long Count)> ByOctave()
     {
         var octaves = _counts.Chunk(Steps)

@@ -7,7 +7,10 @@ namespace Kvorum.Harness.Bench;
 /// <summary>Keeps a fixed number of calls in flight for a while, or for a number of calls, and measures them.</summary>
 internal static class LoadRun
 {
-    /// <summary>Warms up, measures, waits for the last calls.</summary>
+    /// <summary>
+    /// Runs one measurement, after a warm-up unless the number of calls is fixed. Returns once the last calls have
+    /// completed.
+    /// </summary>
     public static async Task<LoadReport> MeasureAsync(
         LoadTarget target, BenchSettings settings, int clients, CollectorPauses pauses, CancellationToken cancel)
     {

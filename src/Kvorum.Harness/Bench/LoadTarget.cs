@@ -8,7 +8,9 @@ internal abstract class LoadTarget
 
     private readonly byte[] _keys;
 
-    /// <summary>Lays out all keys once, so that choosing one costs and allocates nothing.</summary>
+    /// <summary>
+    /// Generates all keys in advance, so that choosing one during a measurement is cheap and allocates nothing.
+    /// </summary>
     protected LoadTarget(int keys)
     {
         _keys = new byte[keys * KeyBytes];

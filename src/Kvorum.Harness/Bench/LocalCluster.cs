@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Harness.Bench;
 
-/// <summary>Three nodes in this process: real logs in a directory, real connections over loopback.</summary>
+/// <summary>A cluster of three nodes in this process, with real log files and real loopback connections.</summary>
 internal sealed class LocalCluster : IAsyncDisposable
 {
     public const int Nodes = 3;

@@ -76,7 +76,8 @@ internal static class StartUpRun
     }
 
     /// <summary>
-    /// The heap size after a full collection. The generator's own keys are in both readings, so they cancel out.
+    /// Returns the heap size after a full collection. The load generator's own keys are on the heap both before and
+    /// after the fill, so they cancel out in the difference.
     /// </summary>
     private static long HeapBytes()
     {

@@ -24,7 +24,8 @@ internal sealed class WatchLoad(
     private readonly object _allReceived = new();
 
     /// <summary>
-    /// The number of watchers that have not received the last put or, initially, their watch's confirmation.
+    /// The number of watchers that have not yet received the last put. Before the first put, it counts those whose
+    /// watch the server has not yet confirmed.
     /// </summary>
     private int _pending;
 
@@ -91,7 +92,7 @@ internal sealed class WatchLoad(
             }
         }
 
-        // Send one more event, because watchers check for the end only when they receive one.
+        // Write once more to wake the watchers, which check whether the measurement is over only after receiving data.
         _ = link.Call(path, request, out _);
     }
 
@@ -130,7 +131,7 @@ internal sealed class WatchLoad(
         return stage.IsOver ? 0 : Volatile.Read(ref _pending);
     }
 
-    /// <summary>One connection with the streams of its watchers.</summary>
+    /// <summary>A gRPC connection that carries the watch streams of several watchers.</summary>
     private sealed class WatcherLink(Uri endpoint, string? token, WatchLoad load, Tally tally)
         : GrpcLink(endpoint, token)
     {
@@ -152,7 +153,7 @@ internal sealed class WatchLoad(
 
         protected override void OnMessage(GrpcStream stream, ReadOnlySpan<byte> message)
         {
-            // The first message says that the watch has begun.
+            // The first message on a stream confirms that the watch was created. The later ones are events.
             var isEvent = stream.Messages > 1;
             if (!isEvent || message.IndexOf(load._stamp) >= 0)
             {

@@ -10,7 +10,8 @@ internal static class CalmExperiments
     private static readonly TimeSpan SpreadMax = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The maximum number of attempts at measuring index growth, which a new leader's entry can distort.
+    /// The maximum number of attempts at measuring how much the indexes grow. A measurement is repeated after an
+    /// election, because a new leader appends an entry of its own.
     /// </summary>
     private const int TriesMax = 3;
 

@@ -4,8 +4,8 @@ namespace Kvorum.Harness.Report;
 internal static class History
 {
     /// <summary>
-    /// Waits until all nodes are equal, then expects that each has every acknowledged write once, and none that was
-    /// refused.
+    /// Waits until all nodes have the same state. Then expects each node to have every acknowledged write exactly once,
+    /// and no refused write.
     /// </summary>
     public static async Task ExpectOneAsync(Trial trial, TestWriter writer)
     {

@@ -60,7 +60,7 @@ internal sealed class LabFaults(KvorumClient client) : IFaultDriver
             }
             catch (KvorumUnavailableException)
             {
-                // The last node dies before it can respond, and no other is left to try.
+                // This is expected for the last node, which dies before it can respond, with no other node left to try.
             }
         }
     }

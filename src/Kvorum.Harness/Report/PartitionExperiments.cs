@@ -55,7 +55,7 @@ internal static class PartitionExperiments
         await trial.PartitionAsync(majority, minority).ConfigureAwait(false);
         var splitAt = trial.Now;
 
-        // Long enough for the minority to try more than one election.
+        // Wait long enough for the minority to attempt more than one election.
         await Task.Delay(Trial.QuietTime, trial.Cancel).ConfigureAwait(false);
         await WriteOnBothSidesAsync(trial, writer, minority, majority, splitAt).ConfigureAwait(false);
         trial.Figure("Longest write outage", Trial.Seconds(TestWriter.LongestGap(writer.Writes)));
@@ -136,7 +136,8 @@ internal static class PartitionExperiments
             node => trial.Cluster.ReadAsync(node, LostKey(trial), isLocal: true, trial.Cancel))).ConfigureAwait(false);
         var left = lists[0] ?? [];
 
-        // Entries in flight when the partition began may have reached a majority, and so survive.
+        // Count the discarded entries. Unacknowledged entries that were in flight when the partition began may have
+        // reached a majority and survived, so subtract those.
         var gone = uncommitted - (left.Count - acknowledged.Length);
         trial.Expect(
             "After the partition heals, no node has these entries.",

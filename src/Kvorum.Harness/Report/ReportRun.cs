@@ -30,7 +30,8 @@ internal sealed class ReportRun(ReportSettings settings, Func<IReadOnlyList<Uri>
     {
         var nodes = await FindNodesAsync(endpoints, cancel).ConfigureAwait(false);
         var urls = nodes.ToDictionary(
-            node => node.Name, node => node.Endpoint!, StringComparer.Ordinal); // Set for nodes that responded.
+            // Endpoint is not null, because every node has responded.
+            node => node.Name, node => node.Endpoint!, StringComparer.Ordinal);
         using var client = connect([.. urls.Values]);
         var faults = await FaultsAsync(client, cancel).ConfigureAwait(false);
         var cluster = new TestCluster(client, urls);

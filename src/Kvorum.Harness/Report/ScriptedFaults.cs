@@ -4,7 +4,9 @@ using Kvorum.Commands;
 namespace Kvorum.Harness.Report;
 
 /// <summary>The user's scripts for injecting faults into containers or machines. Each may be null.</summary>
-/// <param name="Partition">Gets each group as one argument: <c>partition.sh "n1 n2" "n3 n4 n5"</c>.</param>
+/// <param name="Partition">
+/// Partitions the network. It takes each group of nodes as one argument: <c>partition.sh "n1 n2" "n3 n4 n5"</c>.
+/// </param>
 /// <param name="Reconnect">Heals the partition. It takes no arguments.</param>
 /// <param name="Stop">Stops or kills the nodes named by its arguments: <c>stop.sh n1 n2</c>.</param>
 /// <param name="Start">Starts the nodes named by its arguments.</param>
@@ -14,7 +16,9 @@ internal sealed record FaultScripts(string? Partition, string? Reconnect, string
     public bool IsComplete => Partition is not null && Stop is not null;
 }
 
-/// <summary>Faults made by scripts, and by another driver where there is no script.</summary>
+/// <summary>
+/// Injects faults by running the user's scripts. Faults that have no script are passed to another driver.
+/// </summary>
 internal sealed class ScriptedFaults(FaultScripts scripts, IFaultDriver others) : IFaultDriver
 {
     /// <summary>A script's time limit. It is generous because containers start and stop slowly.</summary>

@@ -54,13 +54,13 @@ internal sealed class TestCluster(KvorumClient client, IReadOnlyDictionary<strin
     public Task<WriteResponse> PutAsync(string node, string key, string value, CancellationToken cancel) =>
         WriteAsync(node, key, "PUT", new JsonArray((JsonNode)value), idempotencyKey: null, cancel);
 
-    /// <summary>Adds a text to the list under a key.</summary>
+    /// <summary>Appends an item to the list stored under a key.</summary>
     /// <param name="idempotencyKey">An optional key with which a retried write takes effect only once.</param>
     public Task<WriteResponse> AppendAsync(
         string node, string key, string item, string? idempotencyKey, CancellationToken cancel) =>
         WriteAsync(node, key, "APPEND", item, idempotencyKey, cancel);
 
-    /// <summary>The list under a key; null when there is none.</summary>
+    /// <summary>Reads the list stored under a key; null if the key does not exist.</summary>
     /// <param name="isLocal">Whether to read the node's local state, without a quorum.</param>
     /// <exception cref="TrialEndedException">The read failed.</exception>
     public async Task<IReadOnlyList<string>?> ReadAsync(string node, string key, bool isLocal, CancellationToken cancel)

@@ -54,7 +54,7 @@ internal sealed class TestWriter
     public IEnumerable<string> Keys => _cluster.Names.Select(KeyOf);
 
     /// <param name="keepsTrying">
-    /// A write is sent again, to the next node and under the same idempotency key, until it is acknowledged or the
+    /// Whether to retry each write, on the next node and with the same idempotency key, until it is acknowledged or the
     /// client stops.
     /// </param>
     public static TestWriter Start(
@@ -84,7 +84,7 @@ internal sealed class TestWriter
 
     public Task StopAsync() => StopAsync(_cluster.Names);
 
-    /// <summary>The longest time in which no write was acknowledged, anywhere.</summary>
+    /// <summary>Returns the longest interval between two consecutive acknowledgements, across all nodes.</summary>
     public static TimeSpan LongestGap(IEnumerable<TestWrite> writes)
     {
         var times = writes.Where(write => write.Outcome is WriteOutcome.Acknowledged).Select(write => write.Ended)

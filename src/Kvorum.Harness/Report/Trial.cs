@@ -22,7 +22,9 @@ internal sealed class Trial : IAsyncDisposable
     /// <summary>The name of the measurement that counts an experiment's writes by outcome.</summary>
     public const string WritesFigure = "Writes";
 
-    /// <summary>The time limit for an election. One takes a second or two, but the machine may be busy.</summary>
+    /// <summary>
+    /// The time limit for an election. An election takes a second or two, but the machine may be busy.
+    /// </summary>
     public static readonly TimeSpan LeaderMax = TimeSpan.FromSeconds(15);
 
     /// <summary>The time limit for all nodes to converge after the faults have ended.</summary>
@@ -96,7 +98,8 @@ internal sealed class Trial : IAsyncDisposable
 
     public async Task PartitionAsync(params IReadOnlyList<string>[] groups)
     {
-        _splits.Add(new Split(Now, null, groups)); // Record it first, so that a partly applied one is healed too.
+        // Record the partition before injecting it, so that it is healed even if the injection fails halfway.
+        _splits.Add(new Split(Now, null, groups));
         await _faults.PartitionAsync(groups, Cancel).ConfigureAwait(false);
         RecordAction($"The network is partitioned: {string.Join(" | ", groups.Select(Names))}.");
     }

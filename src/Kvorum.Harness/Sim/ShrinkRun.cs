@@ -17,7 +17,7 @@ namespace Kvorum.Harness.Sim;
 internal sealed class ShrinkRun(
     ulong seed, int workers, TimeSpan timeMax, string? directory, bool mustPassWithoutMutant)
 {
-    /// <returns>The exit code: success if every plan reached the target size in time.</returns>
+    /// <returns>The exit code: success if every plan was shrunk to the target size within the time limit.</returns>
     public int Run(string? only, CancellationToken cancel)
     {
         var wanted = MutantRun.Wanted(only, "shrinking");

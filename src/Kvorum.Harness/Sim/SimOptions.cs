@@ -55,12 +55,13 @@ internal sealed class SimOptions
     public string Directory(ParseResult parsed) =>
         Path.GetFullPath(PathArgument.Read("--out", parsed.GetRequiredValue(_directory)));
 
-    /// <summary>The seed given, or one drawn now.</summary>
+    /// <summary>Returns the value of --seed, or a new random seed if the option is absent.</summary>
     public ulong Seed(ParseResult parsed)
     {
         if (parsed.GetValue(_seed) is not { } text)
         {
-            // Short enough to read out, and unlikely to overlap with an earlier sweep.
+            // Use a multiple of 1,000 that is short enough to read out, so that this sweep's consecutive seeds are
+            // unlikely to overlap with those of an earlier sweep.
             return (ulong)RandomNumberGenerator.GetInt32(int.MaxValue) * 1_000;
         }
 

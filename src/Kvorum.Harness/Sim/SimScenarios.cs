@@ -21,8 +21,8 @@ internal static class SimScenarios
     }
 
     /// <summary>
-    /// Loads a plan from a file, activating any seeded bug that it sets, or else from the built-in scenario of that
-    /// name.
+    /// Loads a plan from a scenario file, and activates any seeded bug that the file sets. If there is no such file,
+    /// loads the built-in scenario of that name.
     /// </summary>
     public static SimPlan Read(string nameOrFile)
     {
@@ -37,7 +37,8 @@ internal static class SimScenarios
 
         try
         {
-            // Only titles and comments hold more than ASCII, so a legacy code page does no harm.
+            // Only titles and comments contain non-ASCII characters, so a file saved in a legacy code page still gives
+            // the same plan.
             var bytes = SavedText.ToUtf8(SavedText.ReadBytes(nameOrFile, FileBytesMax));
             var plan = ScenarioText.Parse(Encoding.UTF8.GetString(bytes.Span).ReplaceLineEndings("\n")).Plan;
             MutantCatalog.SwitchOn(plan.Settings.Mutant);

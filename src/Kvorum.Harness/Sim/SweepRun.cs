@@ -2,12 +2,15 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>A sweep with its progress line, ended by Ctrl-C, by time, or by its last seed.</summary>
+/// <summary>
+/// Runs a range of seeds and shows the progress. It stops after the last seed, at the limit on time or failures, or on
+/// Ctrl-C.
+/// </summary>
 internal sealed class SweepRun(SweepOptions options, Func<ulong, SimPlan> plan, TimeSpan? timeMax)
 {
     public Action<ulong, SimResult>? OnSeed { get; init; }
 
-    /// <summary>How a plan is run.</summary>
+    /// <summary>The function that runs one plan. It is replaced to write a trace file.</summary>
     public Func<SimPlan, SimResult> Run { get; init; } = static wanted => Simulation.Run(wanted);
 
     /// <returns>The totals, even after an early stop, and the elapsed time.</returns>

@@ -4,7 +4,10 @@ using Kvorum.Simulator;
 
 namespace Kvorum.Harness.Sim;
 
-/// <summary>Where 'sim --trace' writes one run: a recording, or plain text when the name ends in ".txt".</summary>
+/// <summary>
+/// The file to which 'sim --trace' writes one run: as a recording for the dashboard, or as plain text if the name ends
+/// in ".txt".
+/// </summary>
 internal sealed class TraceFile(FileStream file, bool isText, string? scenario) : IDisposable
 {
     /// <summary>Creates the trace file; returns null if no path is given.</summary>

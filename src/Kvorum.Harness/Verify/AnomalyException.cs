@@ -1,4 +1,4 @@
 namespace Kvorum.Harness.Verify;
 
-/// <summary>The cluster violated a guarantee. The first one ends the run.</summary>
+/// <summary>Thrown when the cluster under test violates a guarantee. The first such exception ends the run.</summary>
 internal sealed class AnomalyException(string check, string detail) : Exception($"{check}: {detail}");

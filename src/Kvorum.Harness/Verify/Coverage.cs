@@ -18,7 +18,9 @@ internal sealed record Coverage(string Name, int Min)
         .. settings.OldProgram is null ? [] : new[] { Upgrades, Rollbacks },
     ];
 
-    /// <summary>Lists the coverage requirements that a run has missed. Any of them makes it inconclusive.</summary>
+    /// <summary>
+    /// Lists the coverage requirements that a run has missed. A single one makes the run inconclusive.
+    /// </summary>
     public static IEnumerable<string> Gaps(VerifySettings settings, RunStatistics statistics)
     {
         var verified = statistics.Rounds.FindAll(round => round.IsVerified);
@@ -33,7 +35,7 @@ internal sealed record Coverage(string Name, int Min)
             .. (settings.OldProgram is null ? [] : settings.Faults.Except(finalized))
                 .Select(fault => $"no '{fault}' round after finalizing"),
 
-            // An interruption leaves one round unverified.
+            // Allow a tenth of the rounds to be unverified, plus one for a round that was interrupted.
             .. total - verified.Count > 1 + (total / 10) ? [$"{verified.Count} of {total} rounds"] : (string[])[],
         ];
     }

@@ -5,7 +5,9 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Checks that the nodes and 'kvorum doctor' report a lasting fault, and nothing once it is healed.</summary>
+/// <summary>
+/// Checks that the nodes and 'kvorum doctor' report a lasting fault, and report no problem once it is healed.
+/// </summary>
 internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics statistics, CancellationToken cancel)
 {
     /// <summary>The time limit for a diagnosis: the expected ten seconds, plus a margin for a busy machine.</summary>
@@ -24,9 +26,10 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     public bool HasSeen(string[] codes) => _diagnosed.Contains(codes[0]);
 
     /// <summary>
-    /// Waits until both a node's self-check and the doctor report a target. The doctor must use one of the given codes.
+    /// Waits until both a node's self-check and 'kvorum doctor' report a problem with one of the target nodes. The
+    /// doctor's finding must have one of the given codes.
     /// </summary>
-    /// <param name="since">Started when the fault was injected.</param>
+    /// <param name="since">A stopwatch that was started when the fault was injected.</param>
     /// <param name="isHarmless">Given the leader's name, returns whether the fault has no effect to diagnose.</param>
     public async Task RequireAsync(
         LocalNode[] targets, string[] codes, Stopwatch since, Predicate<string>? isHarmless = null)
@@ -50,7 +53,8 @@ internal sealed class DiagnosisCheck(ProcessCluster cluster, RunStatistics stati
     }
 
     /// <summary>
-    /// Waits until the doctor reports no problem. A slow disk is ignored, because it is not an injected fault.
+    /// Waits until 'kvorum doctor' reports no problem. The finding "slow-disk" is ignored, because it describes the
+    /// test machine rather than an injected fault.
     /// </summary>
     public async Task RequireHealthyAsync()
     {

@@ -10,7 +10,8 @@ internal static class Eventually
     public const double SecondsMax = 120;
 
     /// <summary>
-    /// The most time that one attempt is charged, so that a stall of the whole machine does not use up the limit.
+    /// At most this much of one attempt's duration counts toward the time limit, so that a stall of the whole machine
+    /// does not use up the limit.
     /// </summary>
     private const double AttemptSecondsMax = 5;
 

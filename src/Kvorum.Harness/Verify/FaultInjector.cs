@@ -11,7 +11,7 @@ internal sealed class FaultInjector(
     ProcessCluster cluster, VerifySettings settings, DiagnosisCheck diagnosis, LocalNode target, Random random,
     CancellationToken cancel)
 {
-    /// <summary>A fault with at least this duration is kept until it has been diagnosed.</summary>
+    /// <summary>A fault planned to last at least this long is not healed until it has been diagnosed.</summary>
     private static readonly TimeSpan LastingMin = TimeSpan.FromSeconds(6);
 
     /// <summary>
@@ -30,7 +30,7 @@ internal sealed class FaultInjector(
 
     public Task RunAsync(string fault, KeyWorkload workload, Func<Task> compact)
     {
-        // Large values also accompany a quarter of the other faults.
+        // Write large values in a "large-values" round and, if that fault is enabled, in a quarter of the other rounds.
         workload.HasLargeValues = fault is "large-values"
             || (random.Next(4) == 0 && settings.Faults.Contains("large-values") && settings.Faults.Contains(fault));
         return fault switch
@@ -54,7 +54,10 @@ internal sealed class FaultInjector(
         };
     }
 
-    /// <param name="codes">The findings that describe the fault; none if the defaults tolerate it.</param>
+    /// <param name="codes">
+    /// The codes with which 'kvorum doctor' may report the fault; empty if the default settings tolerate the fault, so
+    /// that no diagnosis is expected.
+    /// </param>
     /// <param name="isLink">Whether the fault is on a link, which matters only if one end is the leader.</param>
     private async Task HoldAsync(string[] codes, bool isLink = false)
     {
@@ -85,10 +88,11 @@ internal sealed class FaultInjector(
 
     private async Task PauseAsync()
     {
-        // A paused node cannot notice if this process is killed, so a helper shell resumes it in that case.
+        // A paused node cannot notice that this process has been killed, and would stay paused forever. A helper shell
+        // therefore resumes the node if its standard input closes.
         var script = $"trap '' INT TERM HUP; read -r line || kill -CONT {target.Pid}";
         using var guard = OperatingSystem.IsWindows()
-            ? null // Windows kills the node with this process.
+            ? null // No helper is needed on Windows, which kills the node together with this process.
             : Process.Start(new ProcessStartInfo("/bin/sh", ["-c", script]) { RedirectStandardInput = true });
         target.Pause();
         try
@@ -104,7 +108,7 @@ internal sealed class FaultInjector(
 
     private async Task UseLabAsync(string kind, string fields, string[] codes, bool isLink = false)
     {
-        // Let the fault expire, in case a timed-out request takes effect after the heal.
+        // Make the fault expire after a minute, in case a timed-out copy of this request takes effect after the heal.
         var fault = $$"""{"kind":"{{kind}}",{{fields}},"seconds":60}""";
         await cluster.SendAsync(target, HttpMethod.Post, "/lab/faults", fault, cancel);
         await HoldAsync(codes, isLink);

@@ -12,9 +12,9 @@ internal static class FaultSchedule
     ];
 
     /// <summary>
-    /// Yields shuffled passes over the faults. The first pass at each cluster version completes even after the time
-    /// limit. When testing an upgrade, each pass begins with a rollback and an upgrade, until the upgrade is finalized
-    /// in the second half of the run.
+    /// Yields the fault for each round, in passes that each contain the enabled faults in random order. The first pass
+    /// at each cluster version is completed even after the time limit. When testing an upgrade, the nodes are rolled
+    /// back and upgraded again at the start of each pass, until the upgrade is finalized in the second half of the run.
     /// </summary>
     public static IEnumerable<string> Of(VerifySettings settings, Func<TimeSpan> elapsed)
     {

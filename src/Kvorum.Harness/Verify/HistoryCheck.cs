@@ -8,8 +8,9 @@ internal static class HistoryCheck
     private const int WatchClient = 99;
 
     /// <summary>
-    /// Adds the watch events to a history, as one operation per revision. A change under the round's prefix becomes a
-    /// read, so it must match the clients' writes. Any other change becomes a write that accounts for its revision.
+    /// Adds the watch events to a history, as one operation per revision. An event for a key under the round's prefix
+    /// becomes a read, so that the checkers compare it with the clients' writes. Any other event becomes a write, so
+    /// that its revision has a known writer.
     /// </summary>
     public static IReadOnlyList<Operation> WithEvents(
         IReadOnlyList<Operation> history, IEnumerable<WatchEvent> events, string prefix)

@@ -23,7 +23,10 @@ internal sealed class KeyWorkload(
     private const int LargeBytesMax = 1_400_000;
     private const int SizedValuesMax = 100;
 
-    /// <summary>The smallest random value. It has enough digits to be unique, which the checkers require.</summary>
+    /// <summary>
+    /// The minimum size of a random value. It gives enough hex digits for values to be unique, which the checkers
+    /// require.
+    /// </summary>
     private const int SizedBytesMin = 15;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -45,7 +48,9 @@ internal sealed class KeyWorkload(
 
     private long Microseconds => (long)_clock.Elapsed.TotalMicroseconds;
 
-    /// <summary>Starts the clients. Each node has a read-only one, which no blocked write can hold up.</summary>
+    /// <summary>
+    /// Starts the clients. Each node gets one client that only reads, so that reads continue while writes are blocked.
+    /// </summary>
     /// <param name="finish">Stops the clients after their current operation.</param>
     public Task[] Start(Random random, CancellationToken finish, CancellationToken cancel)
     {

@@ -15,9 +15,10 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
     public Task[] Start() => [RepeatAsync(ExpireLeaseAsync), RepeatAsync(ContendAsync), RepeatAsync(ContendAsync)];
 
     /// <summary>
-    /// Checks that one lock and its lease, held from round to round, have survived. Only an outage excuses their loss.
+    /// Checks that a lock which is held across rounds, and its lease, have survived. Losing them is acceptable only if
+    /// the cluster had an outage.
     /// </summary>
-    /// <returns>False if the lock had to be acquired.</returns>
+    /// <returns>True if the lock was still held; false if a new lock had to be acquired.</returns>
     public async Task<bool> KeepLongLockAsync(TimeSpan roundStart)
     {
         if (_longLock is { } held)
@@ -55,14 +56,17 @@ internal sealed class LeaseWorkload(KvorumClient client, RunStatistics statistic
             }
             catch (KvorumClientException)
             {
-                // Expected during faults. The run fails if these workloads stop making progress.
+                // Requests are expected to fail during faults. A separate check fails the run if these workloads make
+                // no progress after the last fault.
             }
 
             await Task.Delay(Pause, cancel);
         }
     }
 
-    /// <summary>Checks that a leased key lasts one TTL from the sending of its renewal, and then disappears.</summary>
+    /// <summary>
+    /// Checks that a leased key exists for at least one TTL after its renewal was sent, and then disappears.
+    /// </summary>
     private async Task ExpireLeaseAsync()
     {
         var validFrom = statistics.Elapsed;

@@ -1,6 +1,9 @@
 namespace Kvorum.Harness.Verify;
 
-/// <summary>Time series of bounded size. A point is the peak of an interval that doubles as the run goes on.</summary>
+/// <summary>
+/// A set of time series with a bounded number of points. Each point is the maximum over an interval, and the interval
+/// doubles whenever the run outgrows the point limit.
+/// </summary>
 internal sealed class Plot(string title, bool isLogarithmic = false)
 {
     public const int PointsMax = 1_000;

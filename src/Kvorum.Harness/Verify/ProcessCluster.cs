@@ -183,7 +183,8 @@ internal sealed class ProcessCluster : IAsyncDisposable
             catch (SocketException e) when (e.SocketErrorCode is SocketError.AddressAlreadyInUse
                 or SocketError.AccessDenied)
             {
-                // Try the next block. Windows denies the ranges that it has reserved, as for Hyper-V.
+                // Try the next block. Windows reports AccessDenied for port ranges that it has reserved, for example
+                // for Hyper-V.
             }
 
             socket.Dispose();

@@ -20,7 +20,10 @@ internal sealed class ReplicaCheck(ProcessCluster cluster)
     public Task[] StartWatches(CancellationToken cancel) =>
         [.. _watches.Select(watch => watch.Log.RunAsync(watch.Client, cancel))];
 
-    /// <summary>The events since the previous call, up to a revision.</summary>
+    /// <summary>
+    /// Returns the watch events since the previous call, up to a revision, after checking that all watches received the
+    /// same ones.
+    /// </summary>
     public async Task<List<WatchEvent>> TakeEventsAsync(long revision, CancellationToken cancel)
     {
         List<WatchEvent>? first = null;

@@ -5,7 +5,7 @@ using Kvorum.Harness.Bench;
 
 namespace Kvorum.Harness.Verify;
 
-/// <summary>A round's fault, from its injection until every node served again.</summary>
+/// <summary>One round's fault, with the period from its injection until every node served requests again.</summary>
 internal sealed record Round(string Fault, TimeSpan Start, TimeSpan? End = null, bool IsVerified = false);
 
 /// <summary>The counters and measurements of a run.</summary>
@@ -13,7 +13,7 @@ internal sealed class RunStatistics
 {
     private const double MiB = 1 << 20;
 
-    /// <summary>The time without an acknowledged write that counts as an outage.</summary>
+    /// <summary>A period without any acknowledged write is treated as an outage if it is longer than this.</summary>
     private static readonly TimeSpan OutageMin = TimeSpan.FromSeconds(10);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();

@@ -14,7 +14,7 @@ internal sealed class SizeCheck(ProcessCluster cluster, Random random, Cancellat
             var key = new string('s', SizeScale.DrawKey(random, size));
             var value = random.GetHexString(size);
 
-            // Use one node for all steps, and leave stale reads for the history checkers to find.
+            // Write and read on the same node. This check is about sizes; the history checkers look for stale reads.
             var node = cluster.Nodes[random.Next(ProcessCluster.Size)];
             var isRest = random.Next(2) == 0;
             await SendAsync(node, new(StepKind.Write, key, value, null), isRest, size);

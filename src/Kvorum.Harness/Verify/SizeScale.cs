@@ -8,15 +8,17 @@ namespace Kvorum.Harness.Verify;
 internal static class SizeScale
 {
     /// <summary>
-    /// The combined size of a key and value that fit in one request. As in etcd, the request's other fields count too.
+    /// The largest combined size of a key and value that is sent in one request. It leaves a margin because, as in
+    /// etcd, the request's other fields count toward the limit too.
     /// </summary>
     public const int PayloadBytesMax = KvLimits.ValueBytesMax - 256;
 
-    /// <summary>An array of this length is on the large object heap.</summary>
+    /// <summary>The smallest length at which a byte array is allocated on the large object heap.</summary>
     private const int LargeObjectBytes = 85_000 - 24;
 
     /// <summary>
-    /// The allowance for the fields around a value, so that entire rows and responses also hit the boundaries.
+    /// A size drawn at a boundary may be reduced by up to this many bytes, so that a value together with its
+    /// surrounding fields (an entire row or response) sometimes hits the boundary too.
     /// </summary>
     private const int EnvelopeBytesMax = 64;
 
@@ -34,7 +36,9 @@ internal static class SizeScale
         ]).Order(),
     ];
 
-    /// <summary>Each boundary and its two neighbors, as far as they are within the limits.</summary>
+    /// <summary>
+    /// Returns each boundary size and the sizes one byte below and above it, if they lie in [min, max].
+    /// </summary>
     public static IEnumerable<int> Edges(int min, int max) => Boundaries
         .SelectMany(boundary => Enumerable.Range(boundary - 1, 3)).Distinct().Where(size => size >= min && size <= max);
 

@@ -8,7 +8,9 @@ namespace Kvorum.Harness.Verify;
 internal sealed class VerifyRun(
     VerifySettings settings, ProcessCluster cluster, RunStatistics statistics, CancellationTokenSource abort)
 {
-    /// <summary>A round's keys must survive the faults of this many further rounds.</summary>
+    /// <summary>
+    /// A round's keys are deleted only after this many further rounds, so they must survive those rounds' faults.
+    /// </summary>
     private const int RoundsKept = 4;
 
     private readonly CancellationToken _cancel = abort.Token;
@@ -23,7 +25,8 @@ internal sealed class VerifyRun(
     private long _checkedRevision = 1;
 
     /// <summary>
-    /// Whether to test all value sizes. Upgrade runs do not, because release 0.2 fails on some for unrelated reasons.
+    /// Whether to test all value sizes. Upgrade runs do not, because release 0.2 fails on some sizes for reasons
+    /// unrelated to upgrading.
     /// </summary>
     private bool HasAllSizes => settings.OldProgram is null;
 

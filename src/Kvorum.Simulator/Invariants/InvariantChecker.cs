@@ -138,7 +138,7 @@ internal sealed class InvariantChecker(SimSettings settings) : WorldObserver
     public override void PhaseBegan(SimPhase phase)
     {
         // The liveness phase allows the healed majority a fixed time to elect a leader. Require stable leadership once
-        // half of that time has passed.
+        // about half of that time has passed.
         var settles = 5L * settings.ElectionTicks * settings.TickMicroseconds + 5_000_000;
         _quiet.Begin(phase is SimPhase.Liveness ? Now + settles : long.MaxValue);
         if (phase is not SimPhase.Ended)

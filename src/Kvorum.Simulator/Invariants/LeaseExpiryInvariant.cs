@@ -8,7 +8,8 @@ namespace Kvorum.Simulator;
 /// L1: a lease expires at the latest one TTL, plus a margin, after the leader applied its last renewal. A leader change
 /// may add only the margin and not a new TTL, or repeated elections would keep the lease alive forever.
 /// L2: after an outage longer than its TTL, a lease gets time to be renewed.
-/// L3: a stall in applying entries is treated as an outage, and no lease expires during its first stall.
+/// L3: a long stall in applying entries is treated as an outage. A lease that was alive when the stall began does not
+/// expire during it, unless an earlier outage has already extended the lease.
 /// L4: a renewal that is acknowledged before it is applied succeeds, with the acknowledged TTL.
 /// </summary>
 internal sealed class LeaseExpiryInvariant(SimSettings settings) : WorldObserver

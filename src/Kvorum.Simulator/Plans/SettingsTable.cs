@@ -159,8 +159,8 @@ internal static class SettingsTable
     public static IReadOnlyList<Setting> All { get; } = [.. OfTheCluster, .. OfItsSurroundings];
 
     /// <summary>
-    /// The setting for the length of the phase that injects faults, the only phase that the shrinker shortens. The
-    /// lengths of the other phases are deadlines, so shortening them would itself cause a liveness violation (V1).
+    /// The setting for the length of the phase that injects faults, which the shrinker halves. The lengths of the other
+    /// phases are deadlines, so shortening them would itself cause a liveness violation (V1).
     /// </summary>
     public static Setting SafetyPhase { get; } = All.First(setting => setting.Name == "safety-phase-us");
 

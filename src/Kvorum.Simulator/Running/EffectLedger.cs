@@ -105,7 +105,7 @@ internal sealed class EffectLedger : WorldObserver
     }
 
     /// <summary>
-    /// Whether the operation is a compaction of history that a member has already trimmed to stay within its quota.
+    /// Whether the operation is a compaction of history that a member has already compacted by itself to free space.
     /// Such a compaction is acknowledged although it has no effect in the log.
     /// </summary>
     private bool IsAnticipated(Operation operation) =>

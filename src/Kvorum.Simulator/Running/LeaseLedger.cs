@@ -197,9 +197,10 @@ internal sealed class LeaseLedger(SimPlan plan, CoverageCounters coverage)
     }
 
     /// <summary>
-    /// Returns how much earlier than its TTL a lease may expire because of clock jumps. A node normally ignores a jump
-    /// of its monotonic clock. After repeated pauses, however, it takes the jump for another pause and counts it as
-    /// elapsed time, up to twice the longest earlier pause. See <see cref="Node.TickClock.Elapsed"/>.
+    /// Returns a bound on how much earlier than its TTL a lease may expire because of clock jumps. A node normally
+    /// ignores a jump of its monotonic clock. After repeated pauses, however, it takes the jump for another pause and
+    /// counts part of it as elapsed time, never more than twice the longest earlier pause. See
+    /// <see cref="Node.TickClock.Elapsed"/>.
     /// </summary>
     private long JumpsInStarvation(Lease lease)
     {

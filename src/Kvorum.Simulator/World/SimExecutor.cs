@@ -3,8 +3,8 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Runs a process's workers as simulation events, each after a random delay. The log worker is delayed by the duration
-/// of a sync, so that its writes do not become durable too early.
+/// Runs a process's workers as simulation events, each after a random delay. A simulated sync itself takes no time, so
+/// the log worker is delayed by the duration of a sync beforehand. Otherwise its writes would become durable too early.
 /// </summary>
 internal sealed class SimExecutor(SimProcess process) : IExecutor
 {
@@ -67,7 +67,8 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             var speed = Process.Node.Speed;
             if (_isLog && speed.HasSlowDisk && Process.IsOpen)
             {
-                // The simulated delay precedes the turn, so start the sync timer here for the node to measure it.
+                // The simulated sync delay passes before the worker runs. Start the node's sync latency timer now, so
+                // that the node measures that delay.
                 _sync = Process.Kvorum.Syncs;
                 _sync.Begin();
             }
@@ -100,7 +101,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
         }
     }
 
-    /// <summary>Wakes a worker by the node's own clock.</summary>
+    /// <summary>Runs a worker at a fixed interval, as measured by the node's own clock.</summary>
     private sealed class Ticker(SimProcess process, Worker worker, long interval) : ProcessEvent(process)
     {
         private long _next = process.Node.Clock.Local;
@@ -117,7 +118,7 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             var clock = Process.Node.Clock;
             if (clock.Local < _next)
             {
-                // The node's clock has fallen behind since this tick was scheduled.
+                // The node's clock has fallen behind since this tick was scheduled, so schedule it again.
                 Process.World.At(clock.WorldTimeOf(_next), this);
                 return;
             }
@@ -172,7 +173,9 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int nodeSl
     /// <summary>The extra time that each sync takes, in microseconds.</summary>
     public long SyncExtra { get; set; }
 
-    /// <summary>The extra time that each turn of the applier takes, and when that fault ends.</summary>
+    /// <summary>
+    /// The extra delay before each run of the apply worker, and the virtual time at which that fault ends.
+    /// </summary>
     public (long Extra, long Until) SlowApply { get; set; }
 
     /// <summary>Whether the random slow syncs and apply delays from the settings are active.</summary>
@@ -186,14 +189,19 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int nodeSl
     /// <summary>The extra delay of each message that the node sends.</summary>
     public long LinkExtra => IsSlowMember && settings.SlowPart == 1 ? 50_000 : 0;
 
-    /// <summary>How long a throttled process must still wait: it runs for half a tick in every three.</summary>
+    /// <summary>
+    /// How long the process must wait before it runs again; 0 unless it is throttled. A throttled process runs only for
+    /// the last half tick of every three ticks.
+    /// </summary>
     public long Throttle => IsSlowMember && settings.SlowPart == 2
         ? Math.Max(0, (5L * settings.TickMicroseconds / 2) - (world.Now % (3L * settings.TickMicroseconds)))
         : 0;
 
     public long Wake() => 1 + _rng.Below(20);
 
-    /// <summary>Draws the delay before an apply turn, which models slow computation or a stalled engine.</summary>
+    /// <summary>
+    /// Draws the delay before a run of the apply worker, which models slow computation or a stalled storage engine.
+    /// </summary>
     public long Apply() => Wake() + (HasSlowSyncs && settings.ApplyDelayMean > 0
         ? Math.Min(SlowSyncMax, _rng.Exponential(settings.ApplyDelayMean))
         : 0) + Math.Max(0, Math.Min(SlowApply.Extra, SlowApply.Until - world.Now));

@@ -60,7 +60,7 @@ internal sealed class SimNetwork
         ClientBlocked = new bool[nodes + 1];
     }
 
-    /// <summary>Nodes whose clients are cut off.</summary>
+    /// <summary>For each node slot, whether clients are cut off from that node.</summary>
     public bool[] ClientBlocked { get; }
 
     /// <summary>The number of node slots used so far. Higher slots are reserved for nodes that join later.</summary>
@@ -73,8 +73,13 @@ internal sealed class SimNetwork
 
     public void SetNodes(SimNode[] nodes) => _nodes = nodes;
 
-    /// <summary>Blocks one direction, or opens it; a link may be blocked by several faults at once.</summary>
-    /// <param name="isNoticed">Whether the connections over it may break; else they are half open.</param>
+    /// <summary>
+    /// Blocks or unblocks one direction of a link. Blocks are counted, because several faults may block the same link
+    /// at once.
+    /// </summary>
+    /// <param name="isNoticed">
+    /// Whether the connections over the blocked link may time out. If false, they stay half-open.
+    /// </param>
     public void Block(int from, int to, bool isBlocked, bool isNoticed = true)
     {
         var link = _links[from, to];
@@ -485,13 +490,15 @@ internal sealed class SimNetwork
             if (node.Directory != connection.ListenerDirectory
                 || connection.Dialler.Node.Directory != connection.DiallerDirectory)
             {
-                return; // The sender's or the receiver's data directory has been replaced.
+                return; // Drop the frame, because the sender's or the receiver's data directory has been replaced.
             }
 
             var from = connection.Dialler.NodeSlot;
             if (isLate && (!network.HasNoise || network.IsBlocked(from, node.NodeSlot)))
             {
-                return; // Otherwise old heartbeats of an isolated or dead leader would keep delaying elections.
+                // Drop a late duplicate if the link is blocked or faults have been healed. Otherwise old heartbeats of
+                // an isolated or dead leader would keep delaying elections.
+                return;
             }
 
             if (node.PausedUntil > network._world.Now)
@@ -553,7 +560,7 @@ internal sealed class SimNetwork
             }
 
             var node = network._nodes[peer - 1];
-            if (!node.IsAt(Process.Transport!.AddressOf(peer))) // Execute has checked the transport.
+            if (!node.IsAt(Process.Transport!.AddressOf(peer))) // Execute has checked that Transport is not null.
             {
                 network._world.Injected.Add("net.peer.is.elsewhere");
                 return false;
@@ -565,7 +572,8 @@ internal sealed class SimNetwork
                 return false;
             }
 
-            // Either side may write to its disk during the handshake, which can trigger a planned crash.
+            // Each side checks the other's hello. It may write to its disk while doing so, which can trigger a planned
+            // crash, so also check that its process is still alive.
             if (transport.Gate.Judge(gate.HelloTo((ulong)peer)) is not null || !listener.IsAlive
                 || gate.Judge(transport.Gate.HelloTo((ulong)from)) is not null || !Process.IsAlive)
             {

@@ -82,7 +82,10 @@ internal sealed class SimNode
     /// </summary>
     public string Address { get; set; } = "";
 
-    /// <summary>Accepts further addresses at which the node is reachable, once faults have been healed.</summary>
+    /// <summary>
+    /// Returns whether the node is also reachable at an address other than <see cref="Address"/>. Null until faults
+    /// have been healed.
+    /// </summary>
     public Func<string, bool>? IsAlsoAt { get; set; }
 
     /// <summary>
@@ -90,7 +93,7 @@ internal sealed class SimNode
     /// </summary>
     public bool IsInUse { get; set; }
 
-    /// <summary>The installed build supports only the initial cluster version.</summary>
+    /// <summary>Whether the installed build is an old one, which supports only the initial cluster version.</summary>
     public bool IsOldBuild { get; set; }
 
     /// <summary>Whether the node has accepted an operator's request to finalize the upgrade.</summary>
@@ -100,7 +103,7 @@ internal sealed class SimNode
     public bool IsFenced =>
         Process is { IsOpen: true } process && process.Kvorum.Versions.Required > ClusterVersion.Initial;
 
-    /// <summary>Null while no process runs.</summary>
+    /// <summary>The node's current process; null while the node is down.</summary>
     public SimProcess? Process { get; private set; }
 
     /// <summary>The time until which the process is paused. Setting a past time ends the pause immediately.</summary>
@@ -313,8 +316,8 @@ internal sealed class SimNode
         _environment.Violate("node", $"node {NodeSlot} answered with an unexpected failure: {error}");
 
     /// <summary>
-    /// Describes any damage that the process found at startup. A log covered by a snapshot is repaired during startup,
-    /// so only its quarantined files show the damage.
+    /// Describes any disk damage that the process found at startup; null if it found none. If a snapshot covers the
+    /// damaged log, startup repairs the log at once, so only the quarantined log files show the damage.
     /// </summary>
     private string? DamageFoundBy(SimProcess process) => process.Kvorum.Status.Damage ?? process.Kvorum.Status.Mending
         ?? Disk.Names.Keys.FirstOrDefault(path => path.Contains("/wal.damaged/", StringComparison.Ordinal));

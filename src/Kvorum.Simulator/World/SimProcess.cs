@@ -42,7 +42,7 @@ internal sealed class SimProcess(SimNode node, SimEnvironment environment) : Rep
     /// <summary>The replica; null until it has recovered.</summary>
     public RaftNode? Raft { get; private set; }
 
-    /// <summary>Index and hash after the last batch or snapshot applied.</summary>
+    /// <summary>The applied index and state hash after the last applied batch or restored snapshot.</summary>
     public (LogIndex Index, ulong Hash) State { get; private set; }
 
     public int NextWorker() => _workers++;
@@ -101,7 +101,10 @@ internal sealed class SimProcess(SimNode node, SimEnvironment environment) : Rep
     {
         Raft = raft;
         State = (recovered.Applied, 0);
-        var isLate = _kvorum is not null; // The replica starts after Open only if peers were asked to repair its log.
+
+        // The replica normally starts during Open. It starts later only if the node first asked its peers to repair its
+        // log.
+        var isLate = _kvorum is not null;
         foreach (var observer in environment.Observers)
         {
             if (isLate)
@@ -136,7 +139,7 @@ internal sealed class SimProcess(SimNode node, SimEnvironment environment) : Rep
     {
         if (!IsAlive)
         {
-            return; // A turn that was under way when the process ended runs on without effect.
+            return; // A worker that was running when the process crashed runs to its end. Ignore its steps.
         }
 
         if (input is not Tick || effects.Events.Count > 0)

@@ -28,7 +28,9 @@ internal sealed class SimRequest(SimProcess process, Action<SimResponse> respons
         if ((Put.HasTtl(command) && process.Kvorum.Status.ClusterVersion < ClusterVersion.Unattended)
             || (isLocal && command is null && process.Kvorum.IsOutdated))
         {
-            // Refuse, because the node would wait on real threads for the cluster version or for its pre-restart state.
+            // Refuse a request that the node would hold back: a put with a TTL until the cluster version is raised, or
+            // a local read until the node has regained its state from before a restart. The node waits for both on real
+            // threads, which the simulator cannot control.
             response(new SimResponse(AttemptOutcome.NoEffect, null, null));
             return;
         }
@@ -75,7 +77,8 @@ internal sealed class SimRequest(SimProcess process, Action<SimResponse> respons
         {
             if (_leaseWanted != 0 && _lease is null)
             {
-                // Mirrors the node's own lease query, which would continue on other threads.
+                // The read barrier has passed, so look up the lease. The node's own lease query takes the same two
+                // steps, but cannot be used here because it would continue on another thread.
                 _lease = process.Kvorum.AskApplierAsync(
                     machine => machine.FindLease(_leaseWanted, withKeys: true), CancellationToken.None);
                 return TryRespond();

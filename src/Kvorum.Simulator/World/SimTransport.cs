@@ -55,7 +55,7 @@ internal sealed class SimTransport(SimProcess process, SimNetwork network) : ITr
 
     public void Reset(ulong peer)
     {
-        // Nothing to do: callers must already tolerate frames that are late, duplicated or lost.
+        // There is nothing to reset, because callers must already tolerate frames that are late, duplicated or lost.
     }
 
     public void Start(PeerGate gate)

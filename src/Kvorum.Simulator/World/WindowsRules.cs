@@ -3,8 +3,9 @@ using Kvorum.Storage;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A disk with the strictest rules that Windows has, those of network shares and of NTFS before 2019. A file that is
-/// open cannot be replaced. When it is deleted, its name stays until it is closed, and cannot be used.
+/// Wraps a disk to enforce the strictest Windows rules for open files, those of network shares and of NTFS before 2019.
+/// An open file cannot be replaced. If an open file is deleted, its name remains until the file is closed, and cannot
+/// be used meanwhile.
 /// </summary>
 /// <remarks>Each process has its own instance, because its files close when it ends.</remarks>
 internal sealed class WindowsRules(IDisk disk) : IDisk

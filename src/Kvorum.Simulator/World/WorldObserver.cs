@@ -51,7 +51,7 @@ internal abstract class WorldObserver
     {
     }
 
-    /// <summary>Called when a write has to wait for the log's window or for storage space.</summary>
+    /// <summary>Called when admission control makes a write wait, for log capacity or for storage space.</summary>
     public virtual void WriteWaits(Node.LoadResource resource)
     {
     }

@@ -71,7 +71,7 @@ internal abstract class GrpcLink : IDisposable
 
     /// <summary>Starts a call and queues its first message, which the next <see cref="Exchange"/> sends.</summary>
     /// <param name="message">The message with its gRPC header. It must stay unchanged until it is sent.</param>
-    /// <param name="isLast">No further message follows.</param>
+    /// <param name="isLast">Whether the request stream ends after this message.</param>
     protected void Begin(GrpcStream stream, GrpcPath method, ReadOnlyMemory<byte> message, bool isLast)
     {
         if (_nextStream >= LastStream)

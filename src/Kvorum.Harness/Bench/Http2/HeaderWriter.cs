@@ -22,7 +22,8 @@ internal sealed class HeaderWriter(string authority, string? token)
     {
         if (method.BuiltAtCount != _sent.Count)
         {
-            // Store the count first, so that a block which adds fields is rebuilt for the next request.
+            // Store the count before building. If building adds fields to the table, the counts then differ, and the
+            // next request rebuilds the block with indexes for those fields.
             method.BuiltAtCount = _sent.Count;
             method.Block = Build(method.Path);
         }
@@ -69,7 +70,7 @@ internal sealed class HeaderWriter(string authority, string? token)
 
     private static void WriteText(MemoryStream block, string text)
     {
-        // An integer with a 7-bit prefix (RFC 7541, section 5.1).
+        // Write the length as an HPACK integer with a 7-bit prefix (RFC 7541 §5.1).
         block.WriteByte((byte)Math.Min(text.Length, 0x7F));
         if (text.Length >= 0x7F)
         {

@@ -10,10 +10,10 @@ internal static class HuffmanText
     private const int BitsMin = 5;
     private const int BitsMax = 30;
 
-    /// <summary>Padding is shorter than a byte.</summary>
+    /// <summary>The maximum padding at the end of a string, which must be shorter than a byte.</summary>
     private const int PaddingBitsMax = 7;
 
-    /// <summary>For each length, five bits and more: the bytes whose code is that long.</summary>
+    /// <summary>For each code length in bits, the byte values whose code has that length, in ascending order.</summary>
     private static readonly byte[][] Symbols = SymbolsByLength();
 
     /// <summary>The code length in bits for each byte value.</summary>
@@ -42,7 +42,8 @@ internal static class HuffmanText
         {
             for (var bit = 7; bit >= 0; bit--)
             {
-                // "first" is the smallest code of this length; the codes of one length follow each other.
+                // "first" is the smallest code of the current length. Codes of one length are consecutive, so code -
+                // first is the index of the symbol.
                 code = (code << 1) | ((b >> bit) & 1);
                 first <<= 1;
                 length++;
