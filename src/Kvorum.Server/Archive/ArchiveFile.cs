@@ -4,7 +4,7 @@ namespace Kvorum.Server.Archive;
 
 internal enum ArchiveFileKind
 {
-    /// <summary>The whole state at one log index.</summary>
+    /// <summary>A full backup: the complete state at one log index.</summary>
     Full,
 
     /// <summary>
@@ -20,9 +20,14 @@ internal enum ArchiveFileKind
 /// An archive file, as described by its name (docs/formats.md, "Archive"). The names alone are enough to find the
 /// restorable periods.
 /// </summary>
-/// <param name="Folder">TIMELINE/full, or TIMELINE/log/GROUP.</param>
+/// <param name="Folder">
+/// TIMELINE/full for a full backup, or TIMELINE/log/GROUP. A timeline is one cluster's history, and a group is a folder
+/// of consecutive log files.
+/// </param>
 /// <param name="After">The log index before the file's first entry.</param>
-/// <param name="Time">Unix milliseconds at which the store was at <paramref name="Last"/>.</param>
+/// <param name="Time">
+/// The time, in Unix milliseconds, at which the store was at log index <paramref name="Last"/>.
+/// </param>
 internal sealed record ArchiveFile(
     string Folder, ArchiveFileKind Kind, ulong After, ulong Last, long Revision, long Time)
 {
@@ -47,7 +52,7 @@ internal sealed record ArchiveFile(
         ? time.ToUnixTimeMilliseconds()
         : null;
 
-    /// <returns>Null for a name that an archive does not use.</returns>
+    /// <summary>Parses a listed file's name; returns null if it is not the name of an archive file.</summary>
     public static ArchiveFile? Parse(string folder, string name, long bytes)
     {
         if (name.Split('-', '.') is not [var afterText, var lastText, var timeText, ['r', .. var revisionText], var end]

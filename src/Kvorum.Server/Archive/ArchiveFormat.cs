@@ -9,7 +9,8 @@ namespace Kvorum.Server.Archive;
 internal sealed class ArchiveException(string message, Exception? inner = null) : Exception(message, inner)
 {
     /// <summary>
-    /// Whether the encryption key is wrong or missing, in which case no part of the timeline can be restored.
+    /// Whether the encryption key is wrong or missing. In that case the cluster's other archive files cannot be read
+    /// either.
     /// </summary>
     public bool IsAboutKey { get; init; }
 }

@@ -3,9 +3,9 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Monitors other nodes' writes to the archive. A follower checks that it could continue the leader's timeline; the
-/// leader checks that no other cluster uses the archive. A running cluster adds a file every five seconds, so two
-/// listings show whether a timeline is active without comparing clocks.
+/// Monitors other nodes' writes to the archive. A follower checks that it could continue the leader's timeline (the
+/// folder with the cluster's history); the leader checks that no other cluster uses the archive. A running cluster adds
+/// a file every five seconds, so two listings show whether a timeline is active without comparing clocks.
 /// </summary>
 internal sealed class ArchiveMonitor(ArchiveTarget target)
 {
@@ -80,8 +80,8 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
                 var grown = Grown(Timeline.All(_store, cancel).Where(other => other != own), cancel);
                 if (_hasChecked)
                 {
-                    // Ignore this cluster's own earlier timelines: after a key change, the former leader may still be
-                    // finishing one.
+                    // Do not report timelines that this same cluster wrote earlier (marked with long.MaxValue). After a
+                    // change of the encryption key, the former leader may still be finishing one.
                     var replaced = grown.Count == 0 ? [] : Lineage.ReplacedBy(own, cancel);
                     target.Progress.OnOtherWriter(
                         grown.Find(other => replaced.GetValueOrDefault(other.Name) != long.MaxValue)?.Name);
@@ -123,7 +123,8 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
             target.Progress.OnChecking(isChecking: false);
         }
 
-        // The first check counts as a miss, because every file looks new then, even in an unused directory.
+        // Treat the first check as a miss. Without an earlier listing every file looks new, even in a directory that
+        // the leader does not write.
         _misses = _followed is null || !_hasChecked ? _misses + 1 : 0;
         _hasChecked = true;
         if (_misses is 0 or >= MissesMax)
@@ -132,7 +133,7 @@ internal sealed class ArchiveMonitor(ArchiveTarget target)
         }
     }
 
-    /// <returns>The timeline to which this cluster has added a file since the last check; null if none.</returns>
+    /// <summary>Finds the timeline to which this cluster has added a file since the last check; null if none.</summary>
     /// <exception cref="ArchiveException">The new file cannot be read.</exception>
     private Timeline? FindFollowed(ulong cluster, CancellationToken cancel)
     {

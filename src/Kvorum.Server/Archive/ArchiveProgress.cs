@@ -46,7 +46,10 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private string? _accessProblem;
     private long? _checkingSince;
 
-    /// <summary>The timeline being written, and a number that rises whenever its files must be checked again.</summary>
+    /// <summary>
+    /// The timeline (archive folder) being written, and a counter that is incremented whenever the timeline's files
+    /// must be checked again.
+    /// </summary>
     public (Timeline? Timeline, long Epoch) Current
     {
         get
@@ -114,7 +117,8 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     }
 
     /// <summary>
-    /// Sets the current timeline, which counts as not restorable until <see cref="OnRestorable"/> confirms it.
+    /// Sets the timeline being written. It is considered not restorable until <see cref="OnRestorable"/> confirms that
+    /// it is.
     /// </summary>
     public void Reset(Timeline? timeline)
     {
@@ -134,6 +138,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
+    /// <summary>Records the newest file that the log shipper has archived.</summary>
     /// <param name="behind">The age of the oldest change that is not archived.</param>
     public void OnShipped(ArchiveFile tip, TimeSpan behind)
     {
@@ -146,7 +151,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    /// <summary>Whether a full backup is due, but must wait for the end of a migration.</summary>
+    /// <summary>Records whether a full backup is due but must wait for the end of a migration.</summary>
     public void OnPostponed(bool isPostponed)
     {
         bool isNew;
@@ -162,6 +167,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
+    /// <summary>Records that this node, as leader, has opened a timeline for writing.</summary>
     /// <param name="lost">The timeline that the leader expected and did not find; null if none.</param>
     /// <returns>Whether this node, as a follower, could not read what the former leader wrote.</returns>
     public bool OnOpened(string? lost)
@@ -218,8 +224,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
+    /// <summary>Records and logs a gap: a range of changes that cannot be restored.</summary>
     /// <param name="before">The last file before the gap.</param>
-    /// <param name="isSurveyed">A listing showed that this file can be restored.</param>
+    /// <param name="isSurveyed">Whether a listing of the archive has shown that this file can be restored.</param>
     public void OnGap(ArchiveFile before, string reason, bool isSurveyed = false)
     {
         lock (_lock)
@@ -233,10 +240,12 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         logger.ArchiveHasGap(before.Revision, reason);
     }
 
+    /// <summary>Records the outcome of a step of log shipping or of the full backups.</summary>
     /// <param name="failure">Null after a success.</param>
     public void OnAttempt(bool isFullBackup, Exception? failure) =>
         Record(isFullBackup ? FullBackup : Shipping, failure);
 
+    /// <summary>Records the outcome of deleting expired files.</summary>
     /// <param name="failure">Null after a success.</param>
     public void OnPruned(Exception? failure) => Record(Pruning, failure);
 

@@ -61,7 +61,7 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
         return new ArchivePreamble(incarnations, ReadMark());
     }
 
-    /// <returns>0 at the end.</returns>
+    /// <returns>The number of bytes read; 0 at the end of the file.</returns>
     public int Read(Span<byte> buffer)
     {
         var count = IsAtEnd ? 0 : Math.Min(buffer.Length, _unread.Length);

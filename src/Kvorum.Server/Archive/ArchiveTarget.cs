@@ -15,12 +15,12 @@ internal sealed record ArchiveTarget(
 
     public LastTimeline LastTimeline { get; } = new(Options.DataPath, Settings.Location);
 
-    /// <summary>Knows the addresses of the other members.</summary>
+    /// <summary>Provides the peer URLs of the other members.</summary>
     public MemberDirectory? Members { get; init; }
 
     /// <summary>
-    /// The marker name for this node's peer URL. The URL comes from the settings, because a copied data directory holds
-    /// the original node's address.
+    /// The name of the marker file that records this node's peer URL in the archive. The URL comes from the settings,
+    /// because a copied data directory holds the original node's address.
     /// </summary>
     public string OwnMarker => Lineage.MarkerOf(MemberUrl.OwnPeerUrl(Options));
 
@@ -49,7 +49,9 @@ internal sealed record ArchiveTarget(
         }
     }
 
-    /// <summary>Prepares a file, for <see cref="IArchiveStore.Put"/>.</summary>
+    /// <summary>
+    /// Encodes an archive file into a buffer for <see cref="IArchiveStore.Put"/>; null if it was abandoned.
+    /// </summary>
     /// <param name="write">Writes the content after the preamble; returns false to abandon the file.</param>
     public Spool? Prepare(ArchiveFile file, LogMark end, Func<ArchiveWriter, bool> write)
     {
@@ -75,7 +77,7 @@ internal sealed record ArchiveTarget(
         }
     }
 
-    /// <summary>Reads the beginning of a file.</summary>
+    /// <summary>Reads a file's preamble to find out whether this cluster wrote it, and where its log ends.</summary>
     /// <returns>
     /// The log position at the file's end; null if another cluster wrote it, even one with the same id.
     /// </returns>

@@ -75,7 +75,7 @@ internal sealed class ArchiveWriter : IDisposable
         Write(entry);
     }
 
-    /// <summary>Writes the rest, and the empty block that ends a file.</summary>
+    /// <summary>Writes the buffered bytes, and then the empty block that marks the end of the file.</summary>
     public void Complete()
     {
         if (_length > 0)

@@ -4,17 +4,22 @@ using System.Text;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). Afterwards the
-/// leader deletes it or, without that permission, leaves a receipt in its timeline.
+/// The file in an archive's root that asks a cluster for a full backup (docs/formats.md, "Archive"). After the backup
+/// the leader deletes the file or, if it may not delete, writes a receipt file into its own folder (timeline).
 /// </summary>
-/// <param name="Text">The timeline and a random word. Release 0.3 writes an empty file, which asks any cluster.</param>
+/// <param name="Text">
+/// The target timeline's name and a random id. Release 0.3 writes an empty file, which addresses any cluster.
+/// </param>
 internal sealed record BackupRequest(string Text)
 {
     public const string FileName = "full-backup.request";
 
     private const int BytesMax = 256;
 
-    /// <summary>A running cluster adds a file every five seconds.</summary>
+    /// <summary>
+    /// A timeline that has had no new file for this long is considered inactive. A running cluster adds a file every
+    /// five seconds.
+    /// </summary>
     private const long SilenceMillisecondsMax = 30_000;
 
     public string TimelineName => Text.Split(' ')[0].Trim();
@@ -52,7 +57,8 @@ internal sealed record BackupRequest(string Text)
         using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{asked.Name} {Guid.NewGuid():N}\n"));
         store.Put(FileName, content, cancel);
 
-        // A later request may overwrite ours, so wait for whichever request is in the file.
+        // Wait until the request file is deleted or has a receipt. It is read again each time, because a later request
+        // may overwrite this one.
         while (Read(store, CancellationToken.None) is { } request
             && !store.Exists($"{asked.Name}/{request.Receipt}", CancellationToken.None))
         {

@@ -72,7 +72,7 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
             throw new DeleteRefusedException(e.Message);
         }
 
-        // As in a bucket, a folder exists only while it holds a file.
+        // Delete parent folders that have become empty. As in an S3 bucket, a folder exists only while it holds a file.
         for (var end = name.LastIndexOf('/'); end > 0; end = name.LastIndexOf('/', end - 1))
         {
             if (!Directory.Exists(At(name[..end])) || Directory.EnumerateFileSystemEntries(At(name[..end])).Any())
@@ -111,7 +111,10 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         }
     }
 
-    /// <summary>Whether the directory's owner has opened it to a group on purpose, and not by a umask.</summary>
+    /// <summary>
+    /// Whether a directory is deliberately shared with its group: it is group-writable, and either setgid or closed to
+    /// others. Group write permission alone could be an accident of the umask.
+    /// </summary>
     private static bool IsShared(string directory)
     {
         if (OperatingSystem.IsWindows())
@@ -148,7 +151,10 @@ internal sealed class DirectoryStore(string root) : IArchiveStore
         }
     }
 
-    /// <summary>A new folder is private, unless the directory above it is shared with a group.</summary>
+    /// <summary>
+    /// Creates a folder and its missing parents. They are private to the owner, unless the nearest existing parent is
+    /// shared with a group.
+    /// </summary>
     private void CreateFolder(string folder)
     {
         var missing = new Stack<string>();

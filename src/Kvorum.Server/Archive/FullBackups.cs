@@ -2,12 +2,15 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Archive;
 
-/// <summary>Keeps the leader's timeline restorable: checks its files, adds full backups, and prunes.</summary>
+/// <summary>
+/// Keeps the cluster's history in the archive restorable while this node is leader: checks that no files are missing,
+/// adds full backups, and deletes expired files.
+/// </summary>
 internal sealed class FullBackups(ArchiveTarget target)
 {
     /// <summary>
-    /// A full backup is due when the previous one and the log after it together exceed both this size and five times
-    /// that backup's size.
+    /// A new full backup is due when a restore would have to read (the last full backup plus the log after it) more
+    /// than this many bytes, and more than five times that backup's size.
     /// </summary>
     private const long LogBytesMin = 256 << 20;
 
@@ -15,8 +18,8 @@ internal sealed class FullBackups(ArchiveTarget target)
     private static readonly TimeSpan PruneIntervalMax = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The time between audits, per log folder. An audit lists every folder since the last full backup, and object
-    /// stores charge for each listing.
+    /// The interval between checks for missing files grows by this much for each log folder. A check lists every folder
+    /// since the last full backup, and object stores charge for each listing.
     /// </summary>
     private static readonly TimeSpan AuditIntervalPerGroup = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AuditIntervalMin = TimeSpan.FromSeconds(45);
@@ -78,7 +81,8 @@ internal sealed class FullBackups(ArchiveTarget target)
         }
         finally
         {
-            // Prune even after a failure, because a full archive has no space for a backup until then.
+            // Prune even if the backup failed, because an archive that is out of space cannot take a backup until old
+            // files are deleted.
             Prune(timeline, isRestorable, cancel);
         }
     }
@@ -94,7 +98,7 @@ internal sealed class FullBackups(ArchiveTarget target)
                 _isLogLong = false;
                 target.Progress.OnRestorable(epoch, isRestorable: true);
 
-                // A request that arrived meanwhile gets a backup of its own.
+                // Mark the request as done, unless a newer one has replaced it meanwhile and needs its own backup.
                 if (request is not null && BackupRequest.Read(_store, cancel) == request
                     && !target.TryDelete(BackupRequest.FileName, cancel))
                 {
@@ -127,7 +131,8 @@ internal sealed class FullBackups(ArchiveTarget target)
             || (Lineage.ReplacedBy(timeline, cancel).TryGetValue(name, out var until)
                 && asked.LastTime(cancel) <= until);
 
-        // All requests of release 0.3 share one receipt name, so delete an old receipt if that is now permitted.
+        // A request with a receipt is done. But all requests of release 0.3 share one receipt name, so the receipt may
+        // be stale: if it can be deleted, treat the request as pending.
         var receipt = $"{timeline.Name}/{request.Receipt}";
         _settled = isOurs && (!_store.Exists(receipt, cancel) || target.TryDelete(receipt, cancel)) ? null : request;
         return _settled is null ? request : null;
@@ -174,9 +179,10 @@ internal sealed class FullBackups(ArchiveTarget target)
     }
 
     /// <summary>
-    /// Whether a full backup is due. An idle store needs them too, because a bucket's lifecycle rules delete by age.
-    /// Restores also need one after the clock goes back by a day. That one waits for a new entry, because among backups
-    /// of the same index the later timestamp counts as the newest.
+    /// Whether a full backup is due. One is taken at each interval even if the store is idle, because a bucket's
+    /// lifecycle rules delete files by age. Restores also need a new one after the clock was set back by a day or by
+    /// the interval. That backup waits for a new log entry, because at the same index the old backup, with its later
+    /// timestamp, would still be considered the newest.
     /// </summary>
     private bool IsDue(ArchiveFile newest)
     {
@@ -205,7 +211,7 @@ internal sealed class FullBackups(ArchiveTarget target)
 
     private ArchiveFile Take(Timeline timeline, CancellationToken cancel)
     {
-        // This fails under the CORRUPT alarm, so that corrupt state cannot replace a good backup.
+        // Catching up throws under the CORRUPT alarm, so corrupt state cannot replace a good backup.
         target.CatchUp(cancel);
         using var capture = target.Node.CaptureAsync(cancel).GetAwaiter().GetResult();
         var state = capture.State;
@@ -223,7 +229,7 @@ internal sealed class FullBackups(ArchiveTarget target)
             return true;
         });
         capture.Dispose();
-        _store.Put(file.Name, content!, cancel); // Null only if the writer gives up.
+        _store.Put(file.Name, content!, cancel); // Prepare returns null only if its callback returns false.
         target.Logger.ArchivedFullBackup(file.Revision);
         return file;
     }

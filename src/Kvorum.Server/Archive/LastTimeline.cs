@@ -4,8 +4,8 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Stores in the data directory which timeline this node last wrote or read. After a restart, this distinguishes an
-/// unmounted archive from a new one. Thread-safe.
+/// Stores in the data directory which timeline (a cluster's folder in the archive) this node last wrote or read. After
+/// a restart, this distinguishes an unmounted archive from a new one. Thread-safe.
 /// </summary>
 internal sealed class LastTimeline(string dataPath, string location)
 {
@@ -13,7 +13,7 @@ internal sealed class LastTimeline(string dataPath, string location)
 
     private readonly Lock _lock = new();
 
-    /// <returns>Null if there is none, or it was at another location.</returns>
+    /// <returns>The stored timeline's name; null if there is none, or it was in another archive location.</returns>
     public string? Read()
     {
         lock (_lock)

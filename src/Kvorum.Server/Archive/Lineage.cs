@@ -3,20 +3,23 @@ using System.Globalization;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Manages a timeline's marker files, which record its members' addresses and the timelines it replaces and may delete
-/// (docs/formats.md, "Archive"). They are empty and only their names matter, so reading them needs no encryption key.
+/// Manages the marker files of a timeline, which is one cluster's folder in the archive (docs/formats.md, "Archive").
+/// They record the members' addresses, and the older timelines that this one replaces and may delete. The files are
+/// empty and only their names matter, so reading them needs no encryption key.
 /// </summary>
 internal static class Lineage
 {
     private const string MemberPrefix = "member_";
     private const string ReplacesPrefix = "replaces_";
 
-    /// <summary>Replaces the timestamp in a marker's name when this same cluster wrote the replaced timeline.</summary>
+    /// <summary>
+    /// Used in a marker file's name instead of a timestamp, if the replaced timeline was written by this same cluster.
+    /// </summary>
     private const string Own = "own";
 
     /// <summary>
-    /// Returns the marker name for a peer URL. A loopback URL is combined with the machine name, because it is not
-    /// unique.
+    /// Returns the name of the marker file for a peer URL. A loopback URL is the same on every machine, so it is
+    /// combined with the machine name.
     /// </summary>
     public static string MarkerOf(Uri peerUrl)
     {
@@ -25,7 +28,9 @@ internal static class Lineage
         return string.Create(CultureInfo.InvariantCulture, $"{MemberPrefix}{hash:x16}");
     }
 
-    /// <summary>The markers of the members' addresses; none if only release 0.3 wrote the timeline.</summary>
+    /// <summary>
+    /// Lists the marker files that record a timeline's member addresses; empty if only release 0.3 wrote it.
+    /// </summary>
     public static string[] MembersOf(Timeline timeline, CancellationToken cancel) =>
         [.. timeline.Markers(cancel).Where(name => name.StartsWith(MemberPrefix, StringComparison.Ordinal))];
 
@@ -51,7 +56,8 @@ internal static class Lineage
     public static void RecordReplaced(
         ArchiveTarget target, Timeline timeline, IEnumerable<Timeline> others, bool isNew, CancellationToken cancel)
     {
-        // A cluster that began empty replaces nothing: its disks may have been lost, and the archive is the only copy.
+        // Only a cluster that was created from a snapshot replaces another cluster's timeline. One that began empty may
+        // have lost its disks, and the archive would then hold the only copy of the data.
         var hasSource = isNew && MemberMetadata.Load(target.Options.DataPath)?.Snapshot is not null;
         var former = target.LastTimeline.Read();
         foreach (var other in others.Where(other => hasSource || other.Name == former))

@@ -3,8 +3,9 @@ using Kvorum.Node;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Copies the leader's applied log from its disk to the archive. It keeps only its position, so a slow archive costs
-/// no memory. Committed entries are the same on every leader, so files of two leaders may overlap but never conflict.
+/// Copies the leader's applied log from its disk to the archive. It keeps only its position in memory, so a slow
+/// archive builds no backlog there. Committed entries are the same on every leader, so files of two leaders may overlap
+/// but never conflict.
 /// </summary>
 internal sealed class LogShipper(ArchiveTarget target)
 {
@@ -16,7 +17,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     private static readonly TimeSpan HeartbeatInterval = ArchiveSettings.IntervalMax;
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>A timeline that gets no file for this long has no writer.</summary>
+    /// <summary>If no file is added to a timeline for this long, no cluster is writing it.</summary>
     private static readonly TimeSpan SilenceMax = HeartbeatInterval + TimeSpan.FromSeconds(2);
 
     /// <summary>How long a stopping leader waits for a quorum before it gives up on its final heartbeat file.</summary>
@@ -50,8 +51,8 @@ internal sealed class LogShipper(ArchiveTarget target)
         if (status.Term != _term || _tip is null || _progress.Current.Timeline is null
             || (hasWork && !_store.Exists(_tip.Name, cancel)))
         {
-            // Find the position again. A lost mount looks like an empty archive, and when it returns, recent files seem
-            // to be missing.
+            // List the archive again to find where to continue. The last file can vanish: a lost mount looks like an
+            // empty archive, and when the mount returns, the files written meanwhile are hidden.
             _term = status.Term;
             _tip = null;
             _progress.Reset(null);
@@ -93,7 +94,7 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
     }
 
-    /// <summary>Ships the entries that are applied now, in as many files as they need.</summary>
+    /// <summary>Archives all entries that were applied before this call, in as many files as necessary.</summary>
     private void ShipAll(CancellationToken cancel)
     {
         var applied = target.Node.Marks.After(0);
@@ -142,7 +143,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             own.Tip?.File.Time ?? tips.Max(one => one.Tip?.File.Time)
             ?? (all is [.., var former] ? former.Tip(cancel)?.File.Time : null) ?? target.Now);
 
-        // An existing but unusable timeline is left untouched, and another is used.
+        // Continue this cluster's timeline if there is one. Otherwise reuse the timeline created earlier if it is still
+        // empty, or create a new one. An unusable timeline is left untouched.
         var timeline = _timeline = own.Tip is not null ? own.Timeline
             : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
             : Timeline.Create(_store, cluster, target.Now);
@@ -213,8 +215,9 @@ internal sealed class LogShipper(ArchiveTarget target)
     }
 
     /// <summary>
-    /// Whether another running cluster writes the timeline. This is checked only if it lacks this node's address: the
-    /// node has either moved, or runs on a copy of a disk that is still in use.
+    /// Whether another running cluster is writing the timeline. The check takes seconds, so it runs only if the
+    /// timeline's recorded member addresses lack this node's. In that case this node has either moved, or runs on a
+    /// copy of a disk whose original is still in use.
     /// </summary>
     private bool IsWrittenElsewhere(Timeline timeline, ArchiveFile tip, CancellationToken cancel)
     {
@@ -224,7 +227,8 @@ internal sealed class LogShipper(ArchiveTarget target)
             return false;
         }
 
-        // One new file may be the former leader's last. Only a running cluster adds a second.
+        // Wait for two new files. The first could be the former leader's final write; only a running cluster adds a
+        // second.
         var first = WaitAndReadTip();
         if (first == tip)
         {
@@ -278,7 +282,8 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         return true;
 
-        // Each mark precedes its entries, so a restore knows their time before it applies them.
+        // Write each batch's mark (its end position and time) before its entries, so that a restore knows their time
+        // before it applies them.
         bool WriteEntries(ArchiveWriter writer)
         {
             var next = 0;
@@ -296,7 +301,10 @@ internal sealed class LogShipper(ArchiveTarget target)
         }
     }
 
-    /// <summary>Records that nothing has changed, so that the idle time can be restored too.</summary>
+    /// <summary>
+    /// Writes a log file without entries to record that nothing has changed, so that a point in time within an idle
+    /// period can be restored too.
+    /// </summary>
     private void WriteHeartbeat(ArchiveFile tip, CancellationToken cancel)
     {
         var now = target.Now;
@@ -324,7 +332,7 @@ internal sealed class LogShipper(ArchiveTarget target)
     {
         var folder = _filesInGroup < FilesPerGroup ? tip.Folder : _timeline?.GroupFolder(tip.Last) ?? tip.Folder;
 
-        // Times rise from file to file, unless the clock was set back by more than a second.
+        // Keep file times strictly increasing, unless the clock was set back by a second or more.
         time = tip.Time - time is >= 0 and < 1_000 ? tip.Time + 1 : time;
         return new ArchiveFile(folder, kind, tip.Last, end.Index, end.Revision, time);
     }

@@ -6,7 +6,9 @@ namespace Kvorum.Server.Archive;
 /// Deletes the files that are not needed to restore the retention period. An interrupted run leaves a valid archive.
 /// </summary>
 /// <param name="now">Unix milliseconds.</param>
-/// <param name="hasTime">Asked after each deletion; false ends the run, and the next one continues it.</param>
+/// <param name="hasTime">
+/// Called after each deletion. If it returns false the run stops, and the next run continues.
+/// </param>
 internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, ILogger logger, CancellationToken cancel)
 {
     /// <summary>The time within which a replaced cluster would have added a file if it were still running.</summary>
@@ -18,11 +20,14 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     /// <summary>The oldest moment to retain.</summary>
     private long Cutoff => now - (long)period.TotalMilliseconds;
 
-    /// <summary>Keeps the newest full backup from before the period, and everything after it in the log.</summary>
+    /// <summary>
+    /// Deletes the timeline's expired files. It keeps the newest full backup from before the retention period, and
+    /// every file after that backup.
+    /// </summary>
     /// <returns>False if the time ran out.</returns>
     public bool Prune(Timeline current)
     {
-        // A time in the future says nothing about a file's age.
+        // Ignore backups with a time in the future, because their age is unknown.
         ArchiveFile[] fulls = [.. current.Fulls(cancel).Where(full => full.Time <= now)];
         if (fulls.TakeWhile(full => full.Time <= Cutoff).LastOrDefault() is { } oldest
             && !Delete(current, file => (file.Last, file.Time).CompareTo((oldest.Last, oldest.Time)) < 0))
@@ -41,7 +46,9 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
 
     /// <summary>Deletes the expired timelines that the current one replaces.</summary>
     /// <param name="current">The timeline being written, whose newest changes must be restorable.</param>
-    /// <param name="onKept">Called for each other expired timeline.</param>
+    /// <param name="onKept">
+    /// Called for each expired timeline that is kept because the current one does not replace it.
+    /// </param>
     /// <returns>False if the time ran out.</returns>
     public bool PruneOthers(Timeline current, Action<Timeline> onKept)
     {
@@ -76,8 +83,9 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     }
 
     /// <summary>
-    /// Returns the replaced timelines that may be deleted. Separate installations can have equal addresses, so if a
-    /// replaced timeline has kept growing, this cluster is only a copy and may delete none of them.
+    /// Returns the replaced timelines that may be deleted. Separate installations can have equal addresses, so a
+    /// replacement may be only apparent. If a replaced timeline has kept growing, or it is too early to tell, this
+    /// cluster may be just a copy, and none is returned.
     /// </summary>
     private Dictionary<string, long> ReplacedBy(Timeline current)
     {
@@ -119,7 +127,8 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     }
 
     /// <summary>
-    /// Deletes the old files. Full backups go first, so that a partly deleted log is not mistaken for a broken period.
+    /// Deletes the old files, full backups first. In the reverse order, an interrupted run would leave a full backup
+    /// whose log is missing, which would look like damage.
     /// </summary>
     private bool Delete(Timeline timeline, Func<ArchiveFile, bool> isOld, Action<ArchiveFile> onDeleted)
     {

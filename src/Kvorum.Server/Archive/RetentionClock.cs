@@ -1,8 +1,9 @@
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The time by which files expire. It follows a forward jump of the wall clock only after a whole retention period,
-/// when the files from before the jump have expired by either clock. Thread-safe.
+/// The clock that decides when archive files expire. It ignores a forward jump of the wall clock for a whole retention
+/// period, so that a wrong clock cannot expire files early. By then, the files from before the jump have expired by
+/// either clock. Thread-safe.
 /// </summary>
 internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
 {

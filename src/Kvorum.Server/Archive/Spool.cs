@@ -4,8 +4,8 @@ using Kvorum.Server.Etcd.Snapshots;
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// Buffers a file until it is uploaded: its tail in memory, and the rest on the data disk. A slow archive therefore
-/// pins neither much memory nor an engine view.
+/// Buffers an archive file until it is uploaded: the last part in memory, and the rest on the data disk. A slow upload
+/// therefore holds neither much memory nor a snapshot of the storage engine.
 /// </summary>
 internal sealed class Spool(ServerOptions options) : Stream
 {

@@ -13,8 +13,8 @@ internal sealed record Period(Timeline Timeline, IReadOnlyList<ArchiveFile> Full
     public long EndTime => Math.Max(End.Time, Fulls[^1].Time);
 }
 
-/// <summary>Changes that cannot be restored.</summary>
-/// <param name="Before">The last file of the period before.</param>
+/// <summary>A break in the archived log: a range of changes that cannot be restored.</summary>
+/// <param name="Before">The last restorable file before the break.</param>
 /// <param name="NextLog">The first log or gap file after the break; null if only full backups follow.</param>
 internal sealed record Break(ArchiveFile Before, ArchiveFile? NextLog)
 {
@@ -83,23 +83,28 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
             .OfType<ArchiveFile>(),
     ];
 
-    /// <summary>The log files from an index on, listed a group at a time. Those of two leaders may overlap.</summary>
+    /// <summary>
+    /// Enumerates the log files from a log index on, listing one folder at a time. Files of two leaders may overlap.
+    /// </summary>
     public IEnumerable<ArchiveFile> LogFrom(ulong index, CancellationToken cancel)
     {
-        // A deposed leader may have begun a group that its successor did not use, so two earlier ones are listed.
+        // Start two folders before the index. A deposed leader may have created a folder that its successor did not
+        // use, so the entry need not be in the last of them.
         var groups = Groups(cancel);
         var earlier = groups.Count(group => string.CompareOrdinal(group, GroupFolder(index)) < 0);
         return groups.Skip(earlier - 2).SelectMany(group => Files(group, cancel))
             .Where(file => file.Kind is not ArchiveFileKind.Full && file.Last >= index);
     }
 
-    /// <summary>The newest log file, and the number of files in its group.</summary>
+    /// <summary>The newest log file, and the number of files in its folder; null if there are no log files.</summary>
     public (ArchiveFile File, int Count)? Tip(CancellationToken cancel) => Groups(cancel).Reverse()
         .Select(group => Files(group, cancel)).FirstOrDefault(files => files.Count > 0) is { } last
         ? (last.OrderBy(file => (file.Last, file.Time)).Last(), last.Count)
         : null;
 
-    /// <summary>A survey that assumes an unbroken log, and so needs only a few listings.</summary>
+    /// <summary>
+    /// Estimates the restorable period from only a few listings, by assuming that the log has no breaks.
+    /// </summary>
     public Survey Outline(CancellationToken cancel)
     {
         var fulls = Fulls(cancel);
@@ -109,8 +114,11 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
         return new Survey(this, periods, Breaks: [], last);
     }
 
-    /// <summary>Finds the periods. Memory depends on the number of full backups, not of log files.</summary>
-    /// <param name="isRecentOnly">Begins at the newest full backup.</param>
+    /// <summary>
+    /// Lists the files to find the restorable periods and the breaks between them. Memory use depends on the number of
+    /// full backups, not of log files.
+    /// </summary>
+    /// <param name="isRecentOnly">Whether to start at the newest full backup instead of the oldest.</param>
     public Survey Survey(CancellationToken cancel, bool isRecentOnly = false)
     {
         var fulls = new Queue<ArchiveFile>(isRecentOnly ? Fulls(cancel).TakeLast(1) : Fulls(cancel));
@@ -124,7 +132,7 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
             groups = file.Folder == nextLog?.Folder ? groups : groups + 1;
             nextLog = file;
 
-            // A gap has no entries, so a full backup must be at its end to continue after it.
+            // A gap file holds no entries, so a period can continue only from a full backup at the gap's end.
             var from = file.Kind is ArchiveFileKind.Gap ? file.Last : file.After;
             while (fulls.TryPeek(out var full) && full.Last < from)
             {
@@ -163,7 +171,8 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
                     breaks.Add(new Break(periods[^1].End, nextLog));
                 }
 
-                // The log file that holds a full backup's index, or continues after it, was added just before it.
+                // Only a full backup starts a new period. The log file that contains its index, or continues from it,
+                // was processed just before it, so that file (last) may be the period's end.
                 isOpen = isFull;
                 periods.AddRange(isFull ? [new Period(this, [file], Later(last ?? file, file), file.Bytes)] : []);
             }

@@ -1,14 +1,17 @@
 namespace Kvorum.Server;
 
-/// <summary>Who may call a route or method while authentication is on. Keys are checked per operation.</summary>
+/// <summary>
+/// Who may call a route or method while authentication is on. Key permissions are checked separately, for each
+/// operation.
+/// </summary>
 internal enum Access
 {
     /// <summary>Anybody, without credentials.</summary>
     Open,
 
     /// <summary>
-    /// Like <see cref="User"/>, for status that contains no keys. Operators need it for recovery, so a node that cannot
-    /// confirm the current users and roles checks against those in its own log.
+    /// Any user or another member, for status information that contains no keys. Operators need it during an outage, so
+    /// a node that cannot confirm the current users and roles uses the possibly stale ones in its own log.
     /// </summary>
     Status,
 

@@ -30,7 +30,7 @@ internal sealed record AuditEvent(string? User, IPAddress? Address, string Actio
 
     public bool IsRefusal { get; init; }
 
-    /// <summary>An upper bound of the line's length, whatever the result.</summary>
+    /// <summary>An upper bound on the length of this event's line, for any value of <c>Result</c>.</summary>
     public long LineBytesMax => FixedBytesMax + BytesMaxOf(User) + BytesMaxOf(Action) + BytesMaxOf(Target)
         + BytesMaxOf(Key, RangeEnd) + BytesMaxOf(Command);
 

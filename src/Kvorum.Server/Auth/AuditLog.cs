@@ -20,7 +20,8 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     public const int PendingBytesMax = 16 << 20;
 
     /// <summary>
-    /// Anyone can cause denials and logins, so their events have lower limits and cannot crowd out changes.
+    /// The queue limit for events of denied requests. Anyone can cause denials and logins, so such events have lower
+    /// limits than changes, and cannot crowd those out.
     /// </summary>
     private const int QueuedBytesMaxForRefusals = 512 << 10;
 
@@ -29,7 +30,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a stalled disk delays the response to a change.</summary>
+    /// <summary>The longest time that a change's response waits for its audit line, if the disk stalls.</summary>
     private static readonly TimeSpan WriteWaitMax = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -39,7 +40,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     /// <summary>The batch that is being written or whose write failed. Guarded by <see cref="_fileLock"/>.</summary>
     private ArrayBufferWriter<byte>? _unwritten;
 
-    /// <summary>Set while a flush is scheduled; completes when that has ended.</summary>
+    /// <summary>Non-null while a flush is scheduled; completes when that flush has finished.</summary>
     private TaskCompletionSource? _flushed;
 
     private long _pendingBytes;
@@ -83,7 +84,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         }
     }
 
-    /// <summary>Ends a reservation whose change was refused.</summary>
+    /// <summary>Releases the space that was reserved for a change which was then refused.</summary>
     public void Release(long reservedBytes)
     {
         lock (_lock)
@@ -92,7 +93,10 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         }
     }
 
-    /// <summary>Completes once the line is in the file, unless the disk fails or stalls. Never throws.</summary>
+    /// <summary>
+    /// Queues a change's line, and completes once it is in the file, or earlier if the disk fails or stalls. Never
+    /// throws.
+    /// </summary>
     /// <param name="reservedBytes">From <see cref="Reserve"/>.</param>
     public async Task RecordAsync(AuditEvent change, long reservedBytes)
     {
@@ -253,7 +257,7 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException)
         {
-            return e.Message; // .NET reports a file size limit (EFBIG) as ArgumentOutOfRangeException.
+            return e.Message; // ArgumentOutOfRangeException is how .NET reports a file size limit (EFBIG).
         }
     }
 }

@@ -1,8 +1,9 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Runs password hashing outside the thread pool, on a quarter of the cores. Client addresses take turns, so a burst
-/// from one delays neither other requests nor other clients' logins.
+/// Runs password hashing outside the thread pool, on a quarter of the cores. Each client address is hashed to a lane,
+/// and the lanes are served round-robin, so a burst from one address delays neither other requests nor other clients'
+/// logins.
 /// </summary>
 #pragma warning disable CA1001 // A semaphore holds no handle unless one is requested.
 internal sealed class HashQueue
@@ -18,7 +19,8 @@ internal sealed class HashQueue
     private int _waiting;
 
     /// <summary>
-    /// Whether the source's lane is full. An empty lane accepts a request even when the total limit is reached.
+    /// Whether the queue (lane) for a client address is full. An empty lane accepts one request even when the limit for
+    /// all lanes together is reached.
     /// </summary>
     private bool IsFull(uint source) => Volatile.Read(ref _waitingInLane[source % Lanes])
         >= (Volatile.Read(ref _waiting) < WaitingMax ? WaitingPerLaneMax : 1);

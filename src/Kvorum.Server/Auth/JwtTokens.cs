@@ -83,8 +83,9 @@ internal sealed partial class JwtTokens(
     }
 
     /// <summary>
-    /// Binds a token to a cluster and a salted password hash. The auth revision alone would not do: it goes back in a
-    /// restore, and starts again in a new cluster that uses the same keys.
+    /// Computes the claim that binds a token to one cluster and to the user's salted password hash. etcd's auth
+    /// revision claim is not enough, because that revision goes back in a restore, and restarts in a new cluster that
+    /// uses the same signing keys.
     /// </summary>
     public static string CredentialOf(ulong cluster, AuthUser? user) => Base64UrlEncoder.Encode(SHA256.HashData(
         Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{cluster} {user?.PasswordHash}")))[..16]);

@@ -6,8 +6,8 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Authenticates a node at another member. The token derives from a replicated secret, and is valid for
-/// one HTTP method and at most two hours.
+/// Adds a token that authenticates this node's requests to other members. The token is derived from a replicated
+/// secret, and is valid for one HTTP method and at most two hours.
 /// </summary>
 internal sealed class MemberToken(Func<AuthState> state, TimeProvider time) : DelegatingHandler
 {
@@ -22,8 +22,8 @@ internal sealed class MemberToken(Func<AuthState> state, TimeProvider time) : De
     protected override Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        // Send the token only if authentication is on here. A node that missed its enabling would relay the response to
-        // unauthenticated callers.
+        // Send the token only if this node knows that authentication is on. A lagging node that does not know it yet
+        // would otherwise relay the protected response to unauthenticated callers.
         if (state() is { IsEnabled: true } current && current.MemberSecret != 0
             && !request.Headers.Contains("Authorization"))
         {

@@ -60,8 +60,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
             HMACSHA256.HashData(_key, Encoding.UTF8.GetBytes($"{hash}:{name.Length}:{name}{password}")));
         lock (_lock)
         {
-            // Rate-limit before the cache lookup. Otherwise only wrong guesses would be rejected, which would reveal
-            // them for free.
+            // Apply the rate limit before the cache lookup. Otherwise a cached correct password would pass while wrong
+            // ones were refused, so an attacker could test guesses at full speed.
             var now = time.GetElapsedTime(_createdAt);
             var level = _bucketsEmptyAt[bucket] > now ? _bucketsEmptyAt[bucket] - now : TimeSpan.Zero;
             if (level > Allowance + DelayMax)
@@ -76,7 +76,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
                     _checks.Clear();
                 }
 
-                // Charge for a failure in advance, so that parallel guesses count.
+                // Count the attempt as a failure in advance, so that parallel guesses are limited too. A success is
+                // refunded.
                 _bucketsEmptyAt[bucket] = now + level + FailureCost;
                 _checks[id] = check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
             }

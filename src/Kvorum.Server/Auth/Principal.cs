@@ -19,8 +19,8 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
     public UInt128 Digest { get; } = digest;
 
     /// <summary>
-    /// For a JWT, checks that a user is the one it was issued to and not just of the same name; null if the name is
-    /// enough.
+    /// For a JWT, checks that a user is the account to which the token was issued, and not another with the same name.
+    /// Null if a matching name is enough.
     /// </summary>
     public Predicate<AuthUser>? IsIssuedTo { get; init; }
 
@@ -33,6 +33,7 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
     public static Principal OfApplication() =>
         new(new AuthIdentity("root", ulong.MaxValue)) { AuditName = "root (embedded)" };
 
+    /// <summary>Looks up this caller's user in the given auth state, and caches the result.</summary>
     /// <returns>Null after a logout, a password change or the user's deletion.</returns>
     public AuthUser? UserIn(AuthState state, TimeProvider time)
     {

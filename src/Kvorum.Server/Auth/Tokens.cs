@@ -24,7 +24,7 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
     /// <summary>Caches verified tokens (at most 4 MiB), which saves a hash or signature check per request.</summary>
     private readonly Cached?[] _cache = new Cached?[2_048];
 
-    /// <summary>Null unless etcd's Authenticate call issues JWTs.</summary>
+    /// <summary>Signs and verifies JWTs; null unless --auth-token selects them.</summary>
     public JwtTokens? Jwt { get; } = JwtTokens.Parse(options.Auth.Token, time);
 
     public LocalTokens Local { get; } = new(options.Auth.TokenTtl, time);
@@ -32,7 +32,8 @@ internal sealed class Tokens(Func<IKvorum> node, Func<ulong> clusterId, ServerOp
     private long Now => time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>
-    /// Extra token lifetime, so that a token in use needs at most one log entry per such interval to extend it.
+    /// Extra lifetime that each token gets. Extending a token writes a log entry, and the slack limits that to once per
+    /// tenth of the TTL for a token in constant use.
     /// </summary>
     private long SlackMs => _ttlMs / 10;
 

@@ -55,7 +55,7 @@ internal sealed class AtomicFile : IDisposable
 
     public FileStream Content { get; }
 
-    /// <summary>Makes the file durable and gives it its name.</summary>
+    /// <summary>Syncs the temporary file and renames it to the target path, durably.</summary>
     /// <param name="verify">Runs after the sync; it throws to reject the file.</param>
     public void Publish(Action? verify = null)
     {
@@ -73,8 +73,8 @@ internal sealed class AtomicFile : IDisposable
     }
 
     /// <summary>
-    /// Deletes the temporary files of killed saves. It does so for any target, because target names often contain a
-    /// date and never recur.
+    /// Deletes the temporary files left by processes that were killed while saving. It does so regardless of their
+    /// target file, because target names often contain a date and are never used again.
     /// </summary>
     private static void RemoveAbandoned(string directory)
     {

@@ -8,8 +8,8 @@ namespace Kvorum.Server;
 internal sealed record BackupFile(string Name, DateTimeOffset Time, long Revision, long? SizeBytes = null);
 
 /// <summary>
-/// One node's backups in a directory that others may share. A file gets its name only once it is verified, so the
-/// names are the schedule's whole state. Every method blocks on the disk.
+/// One node's backups, in a directory that other nodes may share. A file gets its final name only once it is verified,
+/// so the backup schedule needs no state besides the file names. Every method blocks on disk I/O.
 /// </summary>
 internal sealed class BackupDirectory(ServerContext context, BackupSettings settings, IDisk disk)
 {
@@ -46,8 +46,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
             disk.CreateDirectory(settings.Directory); // An existing one keeps its permissions.
         }
 
-        // If another cluster's backup has this name, use an earlier time. The backup also holds all writes up to that
-        // time.
+        // If another cluster's backup already has this name, move the time in the name back. The earlier time is still
+        // true, because the backup holds all writes before it.
         var backup = FileOf(time, snapshot.Revision);
         while (!IsOwn(backup.Name))
         {
@@ -98,7 +98,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
     private static long? SizeOf(string path) => new FileInfo(path) is { Exists: true } file ? file.Length : null;
 
     /// <summary>
-    /// Whether this cluster wrote the backup. One without an owner record (release 0.3 or earlier) counts as its own.
+    /// Whether this cluster wrote the backup. A backup without an owner record (from release 0.3 or earlier) is assumed
+    /// to be this cluster's.
     /// </summary>
     private bool IsOwn(string name) => Owners.Of(name) is not { } owners || owners.Intersect(Incarnations).Any();
 
@@ -113,7 +114,8 @@ internal sealed class BackupDirectory(ServerContext context, BackupSettings sett
         var backups = DiskSpace.Of(settings.Directory);
         var free = backups.FreeBytes;
 
-        // Volumes of one pool have different device ids, but report the same size or the same free space.
+        // Guess from the sizes whether both directories share a disk. Volumes of one storage pool have different device
+        // ids, but report the same size or the same free space.
         var isShared = free == data.FreeBytes || backups.TotalBytes == data.TotalBytes;
         var reserved = (Int128)options.SnapshotLogBytes + (2 * (options.WalSegmentBytes + context.Status.EngineBytes));
         if (isShared && free - remainingBytes < reserved)

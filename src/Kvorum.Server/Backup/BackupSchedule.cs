@@ -120,7 +120,8 @@ internal sealed class BackupSchedule(
     {
         _worker.ThrowIfStalled();
 
-        // This read fails without a quorum or under the CORRUPT alarm: such state must not displace a good backup.
+        // Start with a linearizable read. It fails without a quorum or under the CORRUPT alarm, so that stale or
+        // corrupt state cannot displace a good backup.
         var node = context.Gate.ForServer();
         var started = time.GetUtcNow();
         await node.ReadAsync(AnyKey, Consistency.Linearizable, context.Gate.Timeout, stop).ConfigureAwait(false);
@@ -129,7 +130,8 @@ internal sealed class BackupSchedule(
         context.Budget.Overdraw(MemoryUse.Streams, memoryBytes);
         try
         {
-            // The engine view is released before the backup disk is touched.
+            // Write the snapshot to a scratch file first, so that a slow backup disk cannot keep a view of the storage
+            // engine open.
             using var snapshot = await SnapshotService.TakeAsync(context, () => node.CaptureAsync(stop), logger, stop)
                 .ConfigureAwait(false);
             await _worker.RunAsync(onProgress => Save(snapshot, started, onProgress), stop).ConfigureAwait(false);

@@ -12,8 +12,11 @@ internal sealed class BackupWorker(TimeProvider time)
 
     private Task _running = Task.CompletedTask;
 
-    /// <param name="operation">Reports progress through its argument, which throws once it is abandoned.</param>
-    /// <exception cref="IOException">It made no progress for <see cref="StallMax"/>.</exception>
+    /// <summary>Runs an operation on its own thread, and abandons it if it stalls or the server stops.</summary>
+    /// <param name="operation">
+    /// Receives a callback through which it reports progress. The callback throws once the operation is abandoned.
+    /// </param>
+    /// <exception cref="IOException">The operation made no progress for <see cref="StallMax"/>.</exception>
     public async Task RunAsync(Action<Action> operation, CancellationToken stop)
     {
         ThrowIfStalled();

@@ -56,7 +56,8 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
             return true; // The initial cluster has changed since the first start.
         }
 
-        // A response may show an uncommitted change, so require two consecutive responses that agree.
+        // A response may show an uncommitted membership change, so the node is obsolete only if two consecutive
+        // responses say so.
         var wasMissing = false;
         var id = own.Node.ToString("x16", null);
         while (true)
@@ -65,7 +66,8 @@ internal sealed class AutoJoin(ServerOptions options, ServerTls tls, ILogger log
                 .ConfigureAwait(false);
             if (found is var (_, cluster, removed))
             {
-                // Absence from the members is not enough, because a recreated cluster has the same id.
+                // Being absent from the member list does not prove a removal, because a recreated cluster has the same
+                // id. The node must also be listed as removed, or have no data.
                 var isMissing = cluster.ClusterId == own.ClusterId
                     ? cluster.Members.All(member => member.Node != own.Node) && (removed.Contains(id) || IsEmpty())
                     : IsEmpty();

@@ -2,7 +2,10 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
-/// <summary>The findings with which a node reports a second cluster, a foreign node or a copy of itself.</summary>
+/// <summary>
+/// Builds the findings with which a node reports a second cluster, a node of another cluster, or a running copy of
+/// itself.
+/// </summary>
 internal sealed class IdentityFindings(ServerOptions options, MemberMetadata metadata)
 {
     /// <summary>The finding for <see cref="IdentityVerdict.Report"/>.</summary>
@@ -59,7 +62,10 @@ internal sealed class IdentityFindings(ServerOptions options, MemberMetadata met
         Nodes = [metadata.Name],
     };
 
-    /// <param name="hasLeader">Whether this node has a leader, which makes the peer the one to replace.</param>
+    /// <summary>The finding for a peer whose data directory belongs to another cluster with the same ids.</summary>
+    /// <param name="hasLeader">
+    /// Whether this node has a leader. If so, the advice is to replace the peer's directory.
+    /// </param>
     public Finding ForeignDirectory(string peer, bool hasLeader) => new(
         Severity.Weak, Finding.ForeignDirectory,
         $"{metadata.Name} and {peer} refuse each other: their data directories belong to different clusters that were "

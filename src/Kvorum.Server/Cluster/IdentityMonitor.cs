@@ -5,17 +5,24 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Applies the <see cref="IdentityRule"/> for as long as the node runs. It asks the addresses that refuse this node,
-/// and those of former and configured members, which would never call.
+/// Detects split clusters and duplicate members by applying <see cref="IdentityRule"/> for as long as the node runs. It
+/// probes the peers that refuse this node, and the addresses of former and configured members, because those would
+/// never connect to this node themselves.
 /// </summary>
 /// <param name="end">Stops the node with a message.</param>
 internal sealed class IdentityMonitor(
     ServerContext context, MemberMetadata metadata, IdentityExchange exchange, LiveCredentials tls, Action<string> end)
 {
-    /// <summary>Keeps a replaced node from starting, and holds the reason.</summary>
+    /// <summary>
+    /// A file in the data directory that records why the node's cluster was replaced. While it exists, the node refuses
+    /// to start.
+    /// </summary>
     public const string ReplacedFileName = "replaced.txt";
 
-    /// <summary>A former member runs for a moment before it is told.</summary>
+    /// <summary>
+    /// A finding is reported only after this many consecutive rounds of probes, because a former member may run briefly
+    /// before it learns that it has to stop.
+    /// </summary>
     private const int RoundsMin = 3;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -27,7 +34,7 @@ internal sealed class IdentityMonitor(
     /// <summary>The members of the larger cluster for which this node is paused; empty if it is not paused.</summary>
     private Contact[] _pausedFor = [];
 
-    /// <summary>Thread-safe.</summary>
+    /// <summary>The findings of the latest round of probes. Thread-safe.</summary>
     public IReadOnlyList<Finding> Findings => _findings;
 
     public static string DuplicateText(MemberMetadata metadata, Uri running) =>
@@ -55,7 +62,7 @@ internal sealed class IdentityMonitor(
                 + "beside them, only add that flag."
             : "To run beside it, add --ignore-running-cluster.");
 
-    /// <summary>Call it before the node serves.</summary>
+    /// <summary>Starts the monitor's background job. Call this before the node serves requests.</summary>
     public void Start(JobRunner jobs)
     {
         exchange.OnSuspended(context.Gate.Suspend);
@@ -123,7 +130,10 @@ internal sealed class IdentityMonitor(
         };
     }
 
-    /// <summary>Begins, continues or ends a pause.</summary>
+    /// <summary>
+    /// Suspends client requests while a larger cluster lists this single node as its member, and resumes them when no
+    /// member of that cluster responds any more.
+    /// </summary>
     /// <param name="larger">A member of the larger cluster that lists this node; null if none has responded.</param>
     private void PauseFor(Respondent? larger)
     {
@@ -167,6 +177,7 @@ internal sealed class IdentityMonitor(
         return false;
     }
 
+    /// <summary>Writes the file that keeps this replaced node from starting again.</summary>
     /// <returns>The message for the operator.</returns>
     private string RecordReplacement(Respondent successor)
     {

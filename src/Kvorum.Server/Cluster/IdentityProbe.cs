@@ -5,8 +5,11 @@ namespace Kvorum.Server;
 /// <summary>Asks peer URLs for the facts that <see cref="IdentityRule"/> needs.</summary>
 internal static class IdentityProbe
 {
-    /// <returns>The nodes that responded. A URL that several contacts share is queried only for the first.</returns>
-    /// <param name="cancel">Ends the wait; those that have responded by then are still returned.</param>
+    /// <summary>
+    /// Probes all contacts concurrently. A URL that several contacts share is probed only for the first.
+    /// </summary>
+    /// <param name="cancel">Stops the wait; the nodes that have responded by then are still returned.</param>
+    /// <returns>The nodes that responded.</returns>
     public static async Task<Respondent[]> AskAsync(
         OwnIdentity own, IEnumerable<Contact> contacts, LiveCredentials tls, CancellationToken cancel)
     {
@@ -14,7 +17,11 @@ internal static class IdentityProbe
         return [.. (await Task.WhenAll(probes).ConfigureAwait(false)).OfType<Respondent>()];
     }
 
-    /// <returns>Null if the request fails. A peer port responds only after a linearizable read.</returns>
+    /// <summary>
+    /// Reads another node's member list. A peer port responds only after a linearizable read, so a result also proves
+    /// that the node has a leader.
+    /// </summary>
+    /// <returns>Null if the request fails.</returns>
     public static async Task<IReadOnlyList<ServerMember>?> TryReadMembersAsync(
         HttpClient http, string root, CancellationToken cancel)
     {

@@ -5,7 +5,10 @@ internal enum IdentityPhase
     /// <summary>The node is about to open its directory.</summary>
     Start,
 
-    /// <summary>Likewise, and it would be the first node of a restored or forced cluster at its address.</summary>
+    /// <summary>
+    /// The node is about to start for the first time after a restore or --force-new-cluster, which creates a new
+    /// cluster at its address.
+    /// </summary>
     FirstStart,
 
     Running,
@@ -21,20 +24,23 @@ internal enum IdentityVerdict
     /// <summary>Keep running, and report that the other members have not been restored yet.</summary>
     WaitForMembers,
 
-    /// <summary>Keep running, but serve nothing: this cluster of one is a member of a larger cluster.</summary>
+    /// <summary>
+    /// Keep running, but serve nothing: this node runs as a single-node cluster, although a larger cluster lists it as
+    /// a member.
+    /// </summary>
     Pause,
 
     /// <summary>Do not start, or stop: this member runs elsewhere.</summary>
     YieldToDuplicate,
 
-    /// <summary>Do not start: the cluster whose place this node would take still works.</summary>
+    /// <summary>Do not start: the cluster that this node would replace is still running.</summary>
     YieldToPredecessor,
 
     /// <summary>Stop, and stay stopped: another cluster has replaced this one.</summary>
     YieldToSuccessor,
 }
 
-/// <summary>What a node knows of itself.</summary>
+/// <summary>The facts about this node that <see cref="IdentityRule"/> compares with other nodes.</summary>
 internal sealed record OwnIdentity(IdentityPhase Phase, ulong Cluster, ulong Node, Uri Address)
 {
     public ulong? Incarnation { get; init; }
@@ -54,15 +60,18 @@ internal sealed record OwnIdentity(IdentityPhase Phase, ulong Cluster, ulong Nod
 
     public bool IgnoresRunningCluster { get; init; }
 
-    /// <summary>Whether it founded a cluster of one on an empty directory.</summary>
+    /// <summary>Whether this node bootstrapped a single-node cluster in an empty directory.</summary>
     public bool IsFounder { get; init; }
 
-    /// <summary>Whether the previous round ended with <see cref="IdentityVerdict.Pause"/>.</summary>
+    /// <summary>Whether the previous round of probes gave the verdict <see cref="IdentityVerdict.Pause"/>.</summary>
     public bool IsPaused { get; init; }
 
     public bool IsAlone => Members is [var only] && only.Node == Node;
 
-    /// <summary>Whether it began empty and never had another member, like a first node whose disk was wiped.</summary>
+    /// <summary>
+    /// Whether this node may stop serving when a larger cluster lists it. Only a node that started empty and never had
+    /// another member may, because it looks like a cluster's first node whose disk was wiped.
+    /// </summary>
     public bool MayPause => IsFounder && IsAlone && Removed.Count == 0 && !IgnoresRunningCluster;
 }
 
@@ -74,15 +83,18 @@ internal sealed record Respondent(Contact Contact, ulong Cluster, ulong Node, ul
 
     public bool HasLeader => Members is not null;
 
-    /// <summary>Its name for messages. A caller is known only by its id until it lists its members.</summary>
+    /// <summary>
+    /// The node's name for messages. A node that connected to this one uninvited is known only by its id, until its
+    /// member list supplies the name.
+    /// </summary>
     public string Name => Contact.Reason is ContactReason.Caller
         ? Members?.FirstOrDefault(member => member.Node == Node)?.Name ?? Contact.Name
         : Contact.Name;
 }
 
 /// <summary>
-/// Decides whether a node may serve, given who responds at the addresses that it knows (docs/recovery.md, "Who is the
-/// cluster?"). It reads no clock, and silence decides nothing.
+/// Decides whether a node may serve, based on which nodes respond at the addresses that it knows (docs/recovery.md,
+/// "Who is the cluster?"). The rule uses no clock, and draws no conclusion from an address that does not respond.
 /// </summary>
 internal static class IdentityRule
 {
@@ -102,14 +114,19 @@ internal static class IdentityRule
         /// <summary>Another cluster, which claims to have replaced this one.</summary>
         Successor,
 
-        /// <summary>Belongs with this node, but runs apart from it.</summary>
+        /// <summary>A node that should be in this node's cluster, but runs in a separate one.</summary>
         Separate,
 
-        /// <summary>A cluster with this node's cluster id that lists this node, although this node is alone.</summary>
+        /// <summary>
+        /// A cluster with the same id that lists this node, although this node considers itself the only member.
+        /// </summary>
         LargerCluster,
     }
 
-    /// <param name="all">Everybody who responded, including this cluster's members if there is a claim.</param>
+    /// <summary>Decides what this node must do about one node that responded to a probe.</summary>
+    /// <param name="all">
+    /// All nodes that responded. If one claims to have replaced this cluster, they include this cluster's members.
+    /// </param>
     public static IdentityVerdict Decide(OwnIdentity own, Respondent other, IReadOnlyList<Respondent> all) =>
         (own.Phase, RelationOf(own, other), other.HasLeader) switch
         {
@@ -119,7 +136,8 @@ internal static class IdentityRule
             (IdentityPhase.FirstStart, _, _) when own.IgnoresRunningCluster || own.IsUnused => IdentityVerdict.Serve,
             (IdentityPhase.FirstStart, Relation.Predecessor, true) => IdentityVerdict.YieldToPredecessor,
 
-            // An election in the other cluster must not end a refusal that a supervisor keeps retrying.
+            // Keep refusing to start if that cluster caused a refusal before, even if it has no leader now. Otherwise a
+            // supervisor that keeps restarting this node would succeed during an election there.
             (IdentityPhase.FirstStart, _, false) when own.Process.SplitClusters.Contains(other.Cluster) =>
                 IdentityVerdict.YieldToPredecessor,
             (not IdentityPhase.Running, _, _) => IdentityVerdict.Serve,
@@ -133,7 +151,10 @@ internal static class IdentityRule
             _ => IdentityVerdict.Serve,
         };
 
-    /// <summary>Whether the verdict can depend on the other's leader. Asking may take a request timeout.</summary>
+    /// <summary>
+    /// Whether the verdict can depend on whether the other node has a leader. The probe checks that only if necessary,
+    /// because it can take a whole request timeout.
+    /// </summary>
     public static bool NeedsLeaderOf(OwnIdentity own, Respondent other) => own.Phase switch
     {
         IdentityPhase.Start => false,
@@ -141,12 +162,15 @@ internal static class IdentityRule
         _ => other.Cluster != own.Cluster || RelationOf(own, other) is Relation.Duplicate or Relation.Separate,
     };
 
-    /// <summary>Returns the addresses that a running node asks in one round.</summary>
-    /// <param name="refusals">The contacts that handshakes have produced since the previous round.</param>
+    /// <summary>Returns the addresses that a running node probes in one round.</summary>
+    /// <param name="refusals">
+    /// The addresses that refused peer handshakes have revealed since the previous round.
+    /// </param>
     public static IEnumerable<Contact> ContactsOf(
         OwnIdentity own, ServerOptions options, MemberMetadata metadata, IReadOnlyList<Contact> refusals)
     {
-        // A copy at an address of its own has nothing to do with its source.
+        // Probe the members of the cluster from which this node's data came only if this node has the address of one of
+        // them. A copy at a new address is unrelated to its source.
         var former = metadata.FormerMembers ?? [];
         var isInPlace = former.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, own.Address));
         var absent = options.InitialCluster.Where(one => IsAbsent(one.PeerUrl))
@@ -164,8 +188,10 @@ internal static class IdentityRule
     }
 
     /// <summary>
-    /// Members that return have a leader too, but none of them has worked since its start. A member that has worked
-    /// speaks for those that restart beside it, as long as they are a majority.
+    /// Whether this cluster has stayed in service, so that it must not stop for a cluster that claims to replace it.
+    /// That holds if a member has already recorded the split, or if some member's process has had a leader since it
+    /// started and a leader or a majority is still present. A leader alone is not enough, because replaced members that
+    /// all restart together can also elect one.
     /// </summary>
     private static bool HasKeptWorking(OwnIdentity own, Respondent successor, IReadOnlyList<Respondent> all)
     {
@@ -196,14 +222,18 @@ internal static class IdentityRule
             _ when other.Node != own.Node => RelationWithinClusterId(own, other),
             ContactReason.OwnAddress => Relation.Duplicate,
 
-            // Unrelated clusters with equal settings have equal ids, but not equal incarnations.
+            // Unrelated clusters with equal settings have equal ids, so also compare the incarnation, which is the
+            // random id of a data directory.
             ContactReason.LastAddress when other.Incarnation == own.Incarnation => Relation.Duplicate,
             ContactReason.Duplicate when other.Process.Id != own.Process.Id => Relation.Duplicate,
             _ => Relation.Unrelated,
         };
     }
 
-    /// <summary>Classifies another node with this cluster's id, which equal settings give to any cluster.</summary>
+    /// <summary>
+    /// Classifies another node that has this cluster's id. The id is derived from the settings, so the node may still
+    /// belong to a separate cluster.
+    /// </summary>
     private static Relation RelationWithinClusterId(OwnIdentity own, Respondent other)
     {
         var members = other.Members ?? [];
@@ -215,10 +245,12 @@ internal static class IdentityRule
             ContactReason.Removal => Relation.Separate,
             ContactReason.ForeignDirectory => own.HasLeader ? Relation.Separate : Relation.Unrelated,
 
-            // A member that lags also refuses a new member, but its linearizable read lists that member.
+            // A node that refuses this one as unknown may merely lag behind a membership change. It is separate only if
+            // its member list, which is read linearizably, also omits this node.
             ContactReason.Stranger when own.HasLeader && !listsOwnId => Relation.Separate,
 
-            // A pause lasts while any member responds, so that an election among them does not end it.
+            // Once paused, stay paused while any member of the larger cluster responds, even without a member list.
+            // Otherwise an election in that cluster would end the pause.
             ContactReason.Caller when own.IsAlone =>
                 own.IsPaused || listsOwnId || listsOwnAddress ? Relation.LargerCluster : Relation.Separate,
             _ => Relation.Peer,

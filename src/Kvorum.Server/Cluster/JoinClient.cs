@@ -10,8 +10,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Asks a running cluster to add this node. It tries the members in turn, repeatedly, until one accepts or rejects it
-/// for good.
+/// Asks a running cluster to add this node. It tries one member after another, repeatedly, until one accepts the node
+/// or rejects it permanently, or the join times out.
 /// </summary>
 internal sealed class JoinClient(ServerOptions options, ILogger logger, TimeProvider time)
 {

@@ -57,7 +57,7 @@ internal static class MemberClient
     public static string DetailOf(string responseText, int status) =>
         FieldOf(responseText, "detail") ?? $"HTTP status {status}";
 
-    /// <summary>A member of the problem details in a response; null if it has none.</summary>
+    /// <summary>Returns a field of a problem details (JSON) response; null if there is no such field.</summary>
     public static string? FieldOf(string responseText, string name)
     {
         try
@@ -77,7 +77,8 @@ internal static class MemberClient
         try
         {
             await socket.ConnectAsync(context.DnsEndPoint, cancel).ConfigureAwait(false);
-            // This throws after a reset. The handler reads the property too, but would not wrap the exception.
+            // Reading RemoteEndPoint throws if the connection was already reset. Read it here, where the handler wraps
+            // the exception in an HttpRequestException; its own later read would let it escape unwrapped.
             _ = socket.RemoteEndPoint;
             return new NetworkStream(socket, ownsSocket: true);
         }

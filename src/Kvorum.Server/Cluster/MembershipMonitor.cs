@@ -16,12 +16,14 @@ internal sealed class MembershipMonitor(
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// How long a node keeps running after its log records its removal, so that the others learn of it.
+    /// How long a node keeps running after its log records its removal, so that the other members can learn of the
+    /// change.
     /// </summary>
     private static readonly TimeSpan RemovedFor = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long peers must reject this node before it counts as removed. A peer may not yet know of a newly added node.
+    /// How long peers must reject this node before it considers itself removed. The delay is needed because a peer may
+    /// not yet know of a newly added node.
     /// </summary>
     private static readonly TimeSpan DisownedFor = TimeSpan.FromSeconds(3);
 
@@ -48,7 +50,8 @@ internal sealed class MembershipMonitor(
     public Task<string> Removed => _removed.Task;
 
     /// <summary>
-    /// Whether the membership has listed this node's peer URL. Until it has, the node overwrites any other URL there.
+    /// Whether the membership has listed this node's peer URL since the start. Until then, the node replaces any other
+    /// URL in its membership entry.
     /// </summary>
     public bool IsPeerUrlPublished => _isPeerUrlPublished;
 
@@ -73,8 +76,8 @@ internal sealed class MembershipMonitor(
     }
 
     /// <summary>
-    /// Stops serving as soon as a peer reports this node's removal, before it can elect a leader with other former
-    /// members.
+    /// Stops serving as soon as a peer reports this node's removal, before this node can elect a leader together with
+    /// other former members.
     /// </summary>
     public async Task FollowAsync(Task<string> removal, RequestGate gate, CancellationToken stop)
     {
@@ -102,7 +105,8 @@ internal sealed class MembershipMonitor(
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Only an old build's error message depends on it, and the next start tries again.
+            // Ignore the failure. The stored format number only improves the error message of an older build, and the
+            // next start tries again.
         }
 
         _metadataFormat = required;
@@ -170,7 +174,8 @@ internal sealed class MembershipMonitor(
             return;
         }
 
-        // The holder may have published its new address while this node was away.
+        // First confirm that the URL really leads to this node. Then catch up through a linearizable read, because the
+        // other member may have published a new address while this node was down.
         var at = await PeerHttp.IdentifyAsync(MemberUrl.OwnPeerUrl(options), Tls, stop).ConfigureAwait(false);
         await node.AlarmsAsync(options.RequestTimeout, stop).ConfigureAwait(false);
         if (at?.Hello.Node == own.Node && Holder() is { } holder)
@@ -199,7 +204,7 @@ internal sealed class MembershipMonitor(
 
     private bool ObservePeerUrl(IKvorum running, NodeStatus status)
     {
-        // A node that is still catching up passes through old memberships.
+        // Ignore the membership until the node has caught up (IsAuthKnown), because it passes through old ones.
         if (status.Leader is not null && running.IsAuthKnown && ListedPeerUrl(status) == _ownPeerUrl)
         {
             _isPeerUrlPublished = true;

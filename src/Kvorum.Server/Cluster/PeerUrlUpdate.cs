@@ -8,8 +8,9 @@ namespace Kvorum.Server;
 /// Publishes the new peer URL of a node that moved and has no leader, through another member's client port.
 /// </summary>
 /// <remarks>
-/// Only for peers of releases 0.1 and 0.2; later ones reach this node on a reverse connection. Release 0.2 learns the
-/// URL from pre-vote requests, but a learner sends none, and 0.1 ignores them while it has a leader.
+/// This is needed only with peers of releases 0.1 and 0.2; later releases reach a moved node over a reverse connection.
+/// Release 0.2 learns the new URL from pre-vote requests, but a learner sends none, and 0.1 ignores them while it has a
+/// leader.
 /// </remarks>
 internal sealed class PeerUrlUpdate(ServerContext context, Func<bool> hasOldPeer, ILogger logger)
 {

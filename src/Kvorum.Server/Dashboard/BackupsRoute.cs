@@ -13,7 +13,11 @@ internal sealed class BackupsRoute(ServerContext context, Func<NodeReport> ownRe
 {
     public RestRoute[] Routes() => [new(Verbs.Read, "/dashboard/backups", Access.Status, GetAsync)];
 
-    /// <param name="isForRoot">Only root gets the commands, which name the file of the archive's key.</param>
+    /// <summary>Builds the response from the members' status reports.</summary>
+    /// <param name="isForRoot">
+    /// Whether to include the restore commands. Only root gets them, because they contain the path of the archive's
+    /// encryption key.
+    /// </param>
     public static JsonObject Of(IReadOnlyList<NodeReport> nodes, string? keyPath, bool isForRoot)
     {
         var source = nodes.Where(node => node.Archive is not null)

@@ -13,7 +13,8 @@ internal static class DashboardLimits
     public const int RecordingsMax = 16;
 
     /// <summary>
-    /// The maximum unread bytes of one page. A page that exceeds it is disconnected, and may reconnect.
+    /// The maximum bytes queued for one open dashboard page. A page that falls further behind is disconnected, and may
+    /// reconnect.
     /// </summary>
     public const int PageBytesMax = 8 * 1024 * 1024;
 
@@ -23,14 +24,18 @@ internal static class DashboardLimits
     /// <summary>The maximum size of a single event read from another node.</summary>
     public const int FollowedBytesMax = 1024 * 1024;
 
-    /// <summary>The memory reserved per reader: one block of events as read, as text and in the send buffer.</summary>
+    /// <summary>
+    /// The memory reserved per client of an event stream: three copies of one block of events (as read, as formatted
+    /// text, and in the send buffer).
+    /// </summary>
     public const int ReaderBytes = 3 * Node.Recording.ReadBytesMax;
 
     /// <summary>The bytes written to a client between flushes.</summary>
     public const int FlushBytes = 64 * 1024;
 
     /// <summary>
-    /// Events are sent in batches at this interval, because thread wake-ups are most of a page's cost.
+    /// Events are sent in batches at this interval, because thread wake-ups are most of the CPU cost of serving an open
+    /// dashboard page.
     /// </summary>
     public static readonly TimeSpan FlushInterval = TimeSpan.FromMilliseconds(100);
 
@@ -40,7 +45,7 @@ internal static class DashboardLimits
     /// <summary>A client that reads nothing for this long is disconnected.</summary>
     public static readonly TimeSpan StallMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>A node that sends nothing for this long counts as unreachable.</summary>
+    /// <summary>A node that sends nothing for this long is considered unreachable.</summary>
     public static readonly TimeSpan SilenceMax = TimeSpan.FromMilliseconds(1500);
 
     /// <summary>The delay before reconnecting to a node.</summary>

@@ -44,13 +44,16 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
             : Bundle.SendAsync(http, name.IsEmpty ? Bundle.PageName : name.ToString());
     }
 
-    /// <summary>Lets a page whose token has expired recognize a member before it logs in there.</summary>
+    /// <summary>
+    /// Sends the node's name and cluster id, without requiring a login. A page whose token has expired can thus check
+    /// that a node belongs to its cluster before it logs in there.
+    /// </summary>
     private Task GetClusterAsync(HttpContext http) => JsonResponse.SendAsync(http, Identity());
 
     private JsonObject Identity() =>
         new() { ["node"] = context.Members.Self.Name, ["cluster"] = $"{context.Status.ClusterId:x16}" };
 
-    /// <summary>This node's own events, as they happen.</summary>
+    /// <summary>Streams this node's own events as they happen.</summary>
     private async Task GetFeedAsync(HttpContext http, RequestTarget target)
     {
         var given = QueryOptions.Parse(target.Query, QueryFields.After);
@@ -85,7 +88,7 @@ internal sealed class DashboardRoutes(ServerContext context, OpenPages pages)
         return pages.ServeAsync(http);
     }
 
-    /// <summary>Sends the recording as a file, either of this node or of all nodes that respond.</summary>
+    /// <summary>Sends the recorded events as a file: those of this node only, or of all nodes that respond.</summary>
     private async Task GetRecordingAsync(HttpContext http, RequestTarget target, bool isHistory)
     {
         var isOwnOnly = QueryOptions.Parse(target.Query, QueryFields.OwnOnly).IsOwnOnly;

@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Sends events to one reader until it leaves, its credentials are revoked or the server stops.</summary>
+/// <summary>
+/// Sends server-sent events to one client until it disconnects, its credentials are revoked or the server stops.
+/// </summary>
 internal static class EventStream
 {
     public const string ContentType = "text/event-stream";
@@ -52,7 +54,7 @@ internal static class EventStream
         }
         catch (OperationCanceledException)
         {
-            // The reader left or lost access, or the server stops.
+            // The client disconnected or lost access, or the server is stopping.
         }
     }
 
@@ -62,7 +64,9 @@ internal static class EventStream
         foreach (var text in events)
         {
             var readable = KeyRedaction.Apply(text, ClientRequest.Of(http).Caller, context);
-            var flush = http.Response.BodyWriter.WriteAsync(readable, cancel); // One chunk: no event is split.
+
+            // Write the batch in a single call, so that no event is split across HTTP chunks.
+            var flush = http.Response.BodyWriter.WriteAsync(readable, cancel);
             if (!flush.IsCompletedSuccessfully)
             {
                 await WaitForReaderAsync(http, flush.AsTask(), context.Time, cancel).ConfigureAwait(false);

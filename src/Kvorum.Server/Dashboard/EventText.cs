@@ -14,7 +14,8 @@ internal static class EventText
 
     private static ReadOnlySpan<byte> Data => "data: "u8;
 
-    /// <param name="lines">Each ends with a line feed.</param>
+    /// <summary>Wraps each JSON line in a server-sent event.</summary>
+    /// <param name="lines">Complete lines, each ending with a line feed.</param>
     public static byte[] Of(ReadOnlySpan<byte> lines)
     {
         var events = new byte[lines.Length + (lines.Count((byte)'\n') * (Data.Length + 1))];
@@ -33,7 +34,8 @@ internal static class EventText
     }
 
     /// <summary>
-    /// Creates an event that is in no recording, such as this node's report about another node or the cluster.
+    /// Creates an event that is sent only live and never recorded, such as this node's report about another node or the
+    /// cluster.
     /// </summary>
     public static byte[] Of(string node, string kind, DateTimeOffset at, Action<Utf8JsonWriter> write)
     {

@@ -5,7 +5,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Hides the keys that a caller may not read. Events name keys only in descriptions of log entries.</summary>
+/// <summary>
+/// Removes from dashboard events the keys that a caller may not read. Keys appear only in the text descriptions of log
+/// entries.
+/// </summary>
 /// <remarks>
 /// A description may be truncated or ambiguous. It is kept only if the caller may read every key that it could stand
 /// for.
@@ -23,16 +26,21 @@ internal static class KeyRedaction
     /// </summary>
     private static ReadOnlySpan<byte> LogField => "\"log\":["u8;
 
-    /// <param name="events">Whole events, as JSON lines or server-sent events.</param>
+    /// <summary>Returns the events with the keys hidden that the caller may not read.</summary>
+    /// <param name="events">Complete events, as JSON lines or server-sent events.</param>
     public static ReadOnlyMemory<byte> Apply(
         ReadOnlyMemory<byte> events, RequestAuthorizer caller, ServerContext context)
     {
-        // Without a user, either authentication is off, the caller is a member, or its credentials were revoked.
+        // If there is no user, check access to the entire key range. It is granted if authentication is off or the
+        // caller is a member, and denied if the caller's credentials were revoked.
         var seesAll = caller.User?.IsRoot ?? caller.MayRead([0], [0]);
         return seesAll ? events : Apply(events, context.Status.AppliedIndex, caller.MayRead);
     }
 
-    /// <param name="applied">Keys of later entries are hidden: this node may have missed a revocation.</param>
+    /// <param name="applied">
+    /// This node's applied index. Keys in later entries are always hidden, because this node may not yet have applied a
+    /// revocation that precedes them.
+    /// </param>
     public static ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> events, ulong applied, MayRead mayRead)
     {
         var rest = events.Span;
@@ -84,10 +92,11 @@ internal static class KeyRedaction
     {
         if (verb == Delete && keys.Contains(' ', StringComparison.Ordinal))
         {
-            return false; // Possibly a range: "a to b", "from a on".
+            return false; // The text may describe a range ("a to b", "from a on"), so hide it.
         }
 
-        // What precedes an escape, a truncation mark or a value is a literal prefix of the key.
+        // The text before the first escape, truncation mark or '=' is a literal prefix of the key. If the text has such
+        // a character, require read access to everything under that prefix.
         var literal = keys.AsSpan().IndexOfAny('\\', '…', '=');
         if (literal < 0)
         {

@@ -3,12 +3,14 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Works out from the other members' history when a member went away.</summary>
+/// <summary>
+/// Determines from the other members' recorded events when an unreachable member was last in contact.
+/// </summary>
 internal sealed class LastContact(string name)
 {
     /// <summary>
-    /// TCP detects a dead link within this time. A message this close to the disconnection dates the failure more
-    /// accurately.
+    /// TCP detects a dead link within this time. If the last message arrived within this time before the disconnection,
+    /// its time is used, because it is closer to the actual failure.
     /// </summary>
     private const long DetectionMillisecondsMax = 2 * PeerLimits.UnacknowledgedMillisecondsMax;
 
@@ -52,7 +54,7 @@ internal sealed class LastContact(string name)
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException or KeyNotFoundException)
         {
-            // Like every reader of recordings, this one skips what it does not understand.
+            // Skip an event of an unknown form, as every reader of recordings does.
         }
     }
 

@@ -4,8 +4,8 @@ namespace Kvorum.Server.Dashboard;
 internal static class MemberRoot
 {
     /// <summary>
-    /// Uses the peer port if the member is connected, even in a lab, because its client URL may be unreachable from
-    /// here.
+    /// Returns a URL that leads to the member's peer port if the member is connected, because its client URL may be
+    /// unreachable from this node. This overrides the fault-injection lab's preference for client URLs.
     /// </summary>
     public static string Of(MemberDirectory directory, ulong node) =>
         directory.Status.Members.Any(member => member.Node == node && member.IsConnected)

@@ -4,7 +4,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>
-/// Writes the node's metrics into its recording once a second (docs/formats.md, "metrics"), from the same counters as
+/// Adds the node's metrics to its event recording once a second (docs/formats.md, "metrics"), from the same counters as
 /// /metrics. Counters are written as totals, from which readers compute rates.
 /// </summary>
 internal sealed class MetricsRecorder(ServerContext context, StatusSources sources)

@@ -48,7 +48,7 @@ internal sealed class OpenPages(ServerContext context, Func<NodeReport> ownRepor
     }
 
     /// <summary>Sends a node's events to all pages, and keeps them for pages opened later.</summary>
-    /// <param name="watch">The sender, which is ignored if it has been stopped.</param>
+    /// <param name="watch">The monitor that collected the events. They are ignored if it has been stopped.</param>
     /// <param name="events">Complete server-sent events.</param>
     public void Add(ClusterMonitor watch, string node, byte[] events)
     {

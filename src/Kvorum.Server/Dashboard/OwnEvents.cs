@@ -4,7 +4,7 @@ using Kvorum.Node;
 namespace Kvorum.Server.Dashboard;
 
 /// <summary>Reads this node's recording for one client, as one server-sent event per line.</summary>
-/// <param name="after">The sequence after which to begin.</param>
+/// <param name="after">Only events with a higher sequence number are read.</param>
 internal sealed class OwnEvents(Recording recording, long after)
 {
     private readonly ArrayBufferWriter<byte> _lines = new();

@@ -5,7 +5,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>Recordings as one file (docs/formats.md): a header line, then events in the order of their times.</summary>
+/// <summary>
+/// Merges the nodes' event recordings into one file (docs/formats.md): a header line, then the events in time order.
+/// </summary>
 /// <param name="isHistory">
 /// Selects only the events about elections, failures and membership, which are kept longer.
 /// </param>
@@ -44,8 +46,11 @@ internal sealed class RecordingFile(ServerContext context, bool isHistory)
         }
     }
 
-    /// <param name="isAsked">Selects the other members.</param>
-    /// <param name="begin">Gets the names of the nodes that responded, before the first line.</param>
+    /// <summary>
+    /// Reads the events of this node and of other members, and passes them on line by line in time order.
+    /// </summary>
+    /// <param name="isAsked">Selects which other members to read from, by node id.</param>
+    /// <param name="begin">Called before the first line, with the names of the nodes that responded.</param>
     public async Task ReadAsync(
         Func<ulong, bool> isAsked, Action<IEnumerable<string>> begin, Func<ReadOnlyMemory<byte>, ValueTask> take,
         CancellationToken cancel)

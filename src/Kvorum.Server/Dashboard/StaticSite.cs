@@ -2,9 +2,10 @@ using System.Text;
 
 namespace Kvorum.Server.Dashboard;
 
-/// <summary>The dashboard's recorded tours as files that open without a server.</summary>
+/// <summary>Exports the dashboard and its recorded tours as static files that work without a server.</summary>
 /// <remarks>
-/// A page opened from disk may neither fetch files nor load modules, so the recordings become a classic script.
+/// Browsers let a page opened from disk neither fetch files nor load JavaScript modules, so the recordings are embedded
+/// in a classic (non-module) script.
 /// </remarks>
 internal static class StaticSite
 {

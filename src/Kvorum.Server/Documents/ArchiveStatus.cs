@@ -18,7 +18,9 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsPostponed { get; init; }
 
-    /// <summary>A timeline that another cluster is writing in the same archive.</summary>
+    /// <summary>
+    /// The timeline (history folder) that another cluster is writing in the same archive; null if there is none.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? OtherWriter { get; init; }
 
@@ -36,11 +38,11 @@ internal sealed record ArchiveStatus(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public string? AccessProblem { get; init; }
 
-    /// <summary>The last restorable moment that this node knew as the leader.</summary>
+    /// <summary>The newest restorable point that this node recorded while it was leader.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ArchiveMoment? Newest { get; init; }
 
-    /// <summary>The latest of the <see cref="Gaps"/>, oldest first.</summary>
+    /// <summary>The most recent gaps that this node has found, oldest first.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public IReadOnlyList<ArchiveGap>? Missing { get; init; }
 

@@ -18,7 +18,7 @@ internal sealed record UpgradeReport(
 
 internal sealed record MemberVersion(string Name, string Id, int? Version, bool Connected);
 
-/// <summary>The response of <c>/v1/revision</c>: the store had reached the revision by that time.</summary>
+/// <summary>The response of <c>/v1/revision</c>: a revision, and a time by which the store had reached it.</summary>
 /// <param name="Exact">False if the result is only the nearest known one, and may be off by more than a second.</param>
 /// <param name="Dated">For an inexact result: whether the revision was current at the returned time.</param>
 internal sealed record RevisionTime(

@@ -18,7 +18,7 @@ internal enum Severity
     Advice = 2,
 }
 
-/// <summary>One thing that is wrong with a cluster.</summary>
+/// <summary>A diagnosed problem of a cluster, with advice on how to fix it.</summary>
 /// <param name="Code">A stable identifier for programs, such as "no-quorum".</param>
 /// <param name="What">A description of the problem.</param>
 /// <param name="ToDo">The suggested remedy.</param>
@@ -31,10 +31,12 @@ internal sealed record Finding(Severity Severity, string Code, string What, stri
     public const string MustJoin = "must-join";
     public const string ForeignDirectory = "foreign-directory";
 
-    /// <summary>Names of the nodes it is about; empty for the cluster as a whole.</summary>
+    /// <summary>The names of the affected nodes; empty if the finding concerns the cluster as a whole.</summary>
     public IReadOnlyList<string> Nodes { get; init; } = [];
 
-    /// <summary>Identifies the problem, so that two reports of it match even if their numbers differ.</summary>
+    /// <summary>
+    /// Identifies the problem by its code and nodes, so that two reports of it match even if their texts differ.
+    /// </summary>
     [JsonIgnore]
     public string Key => $"{Code} {string.Join(' ', Nodes)}";
 

@@ -6,11 +6,12 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 namespace Kvorum.Server;
 
 /// <summary>The response of <c>GET /lab/status</c>.</summary>
-/// <param name="HasOwner">A parent process can kill, pause and start the nodes.</param>
+/// <param name="HasOwner">Whether a parent process supervises the nodes, and can kill, pause and start them.</param>
 internal sealed record LabView(
     IReadOnlyList<LabMember> Nodes, IReadOnlyList<LabFault> Faults,
     [property: JsonPropertyName("owner")] bool HasOwner);
 
+/// <summary>One node of a fault-injection lab.</summary>
 /// <param name="Pid">Null if the node does not respond.</param>
 /// <param name="Raft">"running" or "stopped".</param>
 internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, string Raft, bool Paused)
@@ -22,6 +23,7 @@ internal sealed record LabMember(string Name, string? Url, int? Pid, bool Up, st
     public string State => Paused ? "paused" : !Up ? "down" : Raft == "running" ? "up" : "stopped";
 }
 
+/// <summary>A fault that was injected into the lab's cluster.</summary>
 /// <param name="Text">A description without a subject, such as "cuts n1 → n2".</param>
 /// <param name="Until">When the fault expires; null if it lasts until it is ended.</param>
 /// <param name="Ended">Whether the fault has ended. Set only in a <see cref="LabState"/>.</param>
@@ -39,7 +41,7 @@ internal sealed record LabDelivery(IReadOnlyList<string>? Missed = null);
 /// <summary>The response of <c>POST /lab/nodes</c>.</summary>
 internal sealed record LabAddition(string Node);
 
-/// <summary>A node's state and all faults that it knows, for another node.</summary>
+/// <summary>A lab node's state and all injected faults that it knows of, as sent to another node.</summary>
 /// <param name="Now">The sender's current time, to which the faults' expiry times refer.</param>
 internal sealed record LabState(
     string Name, int Pid, bool Running, [property: JsonConverter(typeof(MillisecondsConverter))] DateTimeOffset Now,

@@ -11,7 +11,7 @@ namespace Kvorum.Server;
 /// <param name="Next">The cursor at which to continue; null if all keys were examined.</param>
 internal sealed record Listing<T>(DateTimeOffset Time, IReadOnlyList<T> Items, string? Next);
 
-/// <summary>Bytes in JSON: text as it is, and anything else as base64.</summary>
+/// <summary>A byte string in JSON: as text if it is valid UTF-8, and otherwise as base64.</summary>
 /// <param name="Size">The full length in bytes, even if the text is truncated.</param>
 internal sealed record EncodedBytes(string Text, string Encoding, int Size)
 {
@@ -32,17 +32,21 @@ internal sealed record EncodedBytes(string Text, string Encoding, int Size)
         Encoding == "base64" ? Convert.FromBase64String(Text) : System.Text.Encoding.UTF8.GetBytes(Text);
 }
 
+/// <summary>A lock, semaphore or election, with the clients that hold it or wait for it.</summary>
 /// <param name="Kind">lock, semaphore, reader-writer-lock or election.</param>
 /// <param name="Count">The total number of contenders. <paramref name="Contenders"/> lists only the oldest.</param>
-/// <param name="Partial">There are too many keys under the name to read them all, so no holder is named.</param>
+/// <param name="Partial">
+/// Whether there were too many keys under the name to read them all. The holder is then unknown.
+/// </param>
 internal sealed record LockReport(
     EncodedBytes Name, string Kind, int Count, bool Partial, IReadOnlyList<Contender> Contenders);
 
+/// <summary>A client that holds or waits for a lock, or is a candidate in an election.</summary>
 /// <param name="Id">The last part of the contender's key, NAME/ID.</param>
-/// <param name="State">holds, waits or unknown.</param>
-/// <param name="Asked">When its key was created. The revision is the fencing token.</param>
-/// <param name="Since">When it entered its state.</param>
-/// <param name="Value">What a candidate publishes; null for a lock.</param>
+/// <param name="State">"holds", "waits" or "unknown".</param>
+/// <param name="Asked">When the contender's key was created. The revision is the fencing token.</param>
+/// <param name="Since">When the contender entered its current state.</param>
+/// <param name="Value">The value that an election candidate publishes; null for a lock.</param>
 internal sealed record Contender(
     string Id, string Lease, string State, RevisionTime Asked, RevisionTime Since, ClientClaim? Claim,
     EncodedBytes? Value)
@@ -58,8 +62,11 @@ internal sealed record ClientClaim(
     string Kvorum, string? Account = null, string? Host = null, string? Process = null, long? Pid = null,
     DateTimeOffset? Time = null, int? Holders = null);
 
-/// <param name="Depth">Items, including those that are taken or delayed.</param>
-/// <param name="Partial">The counts are lower bounds, and an older item may exist.</param>
+/// <summary>The item counts of a work queue.</summary>
+/// <param name="Depth">The number of items, including those that are taken by a consumer or delayed.</param>
+/// <param name="Partial">
+/// Whether only part of the queue was read. The counts are then lower bounds, and an older item may exist.
+/// </param>
 /// <param name="Letters">The first dead letters. Release 0.4 does not report them.</param>
 internal sealed record QueueReport(
     EncodedBytes Name, long Depth, long Taken, long Delayed, long Dead, bool Partial, OldestItem? Oldest,

@@ -6,11 +6,11 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// What a node's directory remembers of how it came into its cluster (docs/formats.md, "member.json"), so that it
-/// starts again without being told, and whatever the flags say of an initial cluster.
+/// The file member.json in the data directory (docs/formats.md), which records the node's identity and how it entered
+/// its cluster. A restart uses it instead of the initial cluster flags.
 /// </summary>
-/// <param name="Token">Of the initial cluster; null for a node that joined later.</param>
-/// <param name="Members">Whom to contact until the membership is known, this node included.</param>
+/// <param name="Token">The initial cluster token; null for a node that joined later.</param>
+/// <param name="Members">The members to contact until the current membership is known, including this node.</param>
 internal sealed record MemberMetadata(
     string Name,
     [property: JsonConverter(typeof(HexConverter))] ulong Node,
@@ -20,43 +20,48 @@ internal sealed record MemberMetadata(
 {
     public const string FileName = DataPathCheck.MemberFileName;
 
-    /// <summary>Begins <see cref="Snapshot"/> in a cluster that was made by --force-new-cluster.</summary>
+    /// <summary>The prefix of <see cref="Snapshot"/> in a cluster that was created by --force-new-cluster.</summary>
     public const string ForcedPrefix = "forced-";
 
     private const int FormerMembersMax = 64;
 
     /// <summary>
-    /// SHA-256 of the etcd snapshot that the cluster began with, in hexadecimal; behind it a plus sign and by how much
-    /// revisions were raised, where its history was left out. Null when the cluster began empty.
+    /// The SHA-256, in hexadecimal, of the snapshot from which the cluster was restored. If the restore discarded the
+    /// history, it is followed by '+' and the revision bump. Null if the cluster began empty.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Snapshot { get; init; }
 
     /// <summary>
-    /// Follows the cluster version that the directory requires. The identity file enforces that version, but a build
-    /// of version 1 would report it as corrupt, and reads this file first.
+    /// The file's format version, which is raised to the cluster version that the data directory requires. The storage
+    /// layer's identity file enforces that version, but a build of version 1 would report that file as corrupt. Such a
+    /// build reads this file first, and so fails with a clearer error.
     /// </summary>
     [JsonPropertyOrder(-1)]
     public int Format { get; init; } = ClusterVersion.Initial;
 
-    /// <summary>When the directory got this identity; null if a release up to 0.3 wrote the note.</summary>
+    /// <summary>When the directory got this identity; null if a release up to 0.3 wrote the file.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public DateTimeOffset? Created { get; init; }
 
-    /// <summary>The node's peer URL at its last start; null while it is that in <see cref="Members"/>.</summary>
+    /// <summary>
+    /// The node's peer URL at its last start; null if that is still the URL listed in <see cref="Members"/>.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     [JsonConverter(typeof(UrlConverter))]
     public Uri? MovedTo { get; init; }
 
-    /// <summary>The members of the cluster whose data this one began with, as far as they are known.</summary>
+    /// <summary>The known members of the source cluster, if this cluster was created from another's data.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     [JsonPropertyOrder(2)]
     public IReadOnlyList<ServerMember>? FormerMembers { get; init; }
 
-    /// <summary>A node that was not among the voters of a new cluster, but asked to join an old one.</summary>
+    /// <summary>Whether this node joined an existing cluster, instead of being one of its initial members.</summary>
     public bool IsJoined => Token is null;
 
-    /// <summary>The note of a node that begins a new cluster with the others in its settings.</summary>
+    /// <summary>
+    /// Creates the metadata for an initial member of a new cluster, from the initial cluster settings.
+    /// </summary>
     public static MemberMetadata Initial(ServerOptions options, string? snapshot)
     {
         var token = options.InitialClusterToken;
@@ -77,8 +82,8 @@ internal sealed record MemberMetadata(
         };
     }
 
-    /// <summary>The note of a directory; null when there is none yet.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <summary>Reads the metadata from a data directory; returns null if it has none yet.</summary>
+    /// <exception cref="IOException">The file is unreadable or invalid.</exception>
     public static MemberMetadata? Load(string dataPath)
     {
         if (DirectoryNote.Read(dataPath, FileName) is not { } bytes)
@@ -110,7 +115,9 @@ internal sealed record MemberMetadata(
         }
     }
 
-    /// <param name="members">Those of the latest cluster first.</param>
+    /// <param name="members">
+    /// Ordered with the most recent source cluster's members first, because only the first 64 are kept.
+    /// </param>
     public MemberMetadata WithFormerMembers(IEnumerable<ServerMember> members) =>
         this with { FormerMembers = [.. members.Distinct().Take(FormerMembersMax)] };
 

@@ -7,7 +7,9 @@ namespace Kvorum.Server.Doctor;
 /// <param name="Kind">"voter", "joining", "learner" or "leaving".</param>
 /// <param name="LeaderPriority">Null when the responding node does not know it.</param>
 /// <param name="Replaces">The member that this learner will replace.</param>
-/// <param name="EntriesBehind">Only the leader reports this and the match index.</param>
+/// <param name="EntriesBehind">
+/// The member's replication lag in log entries. Only the leader reports it and the match index.
+/// </param>
 internal sealed record MemberReport(
     string Name, string Id, string Kind, bool IsLeader, string? PeerUrl, IReadOnlyList<string> ClientUrls,
     bool IsConnected, bool MayVote,

@@ -3,20 +3,22 @@ using System.Text.Json.Serialization;
 namespace Kvorum.Server;
 
 /// <summary>A node's Redis mirror: the <c>mirror</c> field of its status.</summary>
-/// <param name="State">"following" when all is well.</param>
-/// <param name="EvictionPolicy">How the server drops keys when it is full; null when it refuses new ones.</param>
-/// <param name="Lag">Revisions that the mirror lacks.</param>
+/// <param name="State">"following" in normal operation.</param>
+/// <param name="EvictionPolicy">The Redis server's maxmemory-policy; null if it never evicts keys.</param>
+/// <param name="Lag">The number of revisions by which the mirror is behind.</param>
 internal sealed record MirrorReport(
     string Url, string State, string? Problem, string? EvictionPolicy, long Revision, long Lag, ulong AppliedIndex = 0,
     string StateHash = "", long KeysFilled = 0, long Resynchronisations = 0, long Failures = 0, long RepairedKeys = 0,
     long RemovedKeys = 0, MirrorComparison? LastComparison = null);
 
 /// <summary>The result of comparing a mirror with its node, key by key.</summary>
-/// <param name="Number">Counts requested comparisons: this one covers all requests up to that number.</param>
+/// <param name="Number">
+/// The number of the latest request for a comparison that this result satisfies. Requests are numbered consecutively.
+/// </param>
 /// <param name="Repaired">Keys that were missing, or had another value or type.</param>
 /// <param name="Removed">Keys that should not have been there.</param>
-/// <param name="Revision">The node's revision when it ended.</param>
-/// <param name="At">When it ended.</param>
+/// <param name="Revision">The node's revision when the comparison ended.</param>
+/// <param name="At">When the comparison ended.</param>
 internal sealed record MirrorComparison(
     [property: JsonPropertyOrder(-2)] long Number,
     long Keys,
@@ -28,5 +30,5 @@ internal sealed record MirrorComparison(
     public bool IsEqual => Repaired + Removed == 0;
 }
 
-/// <summary>The number that a requested comparison will have.</summary>
+/// <summary>The response to a request for a mirror comparison: the number that its result will carry.</summary>
 internal sealed record ScheduledComparison(long Comparison);

@@ -38,7 +38,10 @@ internal sealed record NodeReport
     public IReadOnlyDictionary<string, ulong>? NextIndex { get; set; }
     public IReadOnlyDictionary<string, ulong>? MatchIndex { get; set; }
 
-    /// <summary>By name: peer host, peer port, client host and client port, each null while unknown.</summary>
+    /// <summary>
+    /// For each member's name, an array of its peer host, peer port, client host and client port. Unknown values are
+    /// null.
+    /// </summary>
     public IReadOnlyDictionary<string, object?[]>? Members { get; set; }
     public int Pid { get; set; }
     public string Version { get; set; } = "";
@@ -54,7 +57,7 @@ internal sealed record NodeReport
     public ulong LogStartIndex { get; set; }
     public string? Engine { get; set; }
 
-    /// <summary><see cref="StoreBytes"/> and the engine's unused space.</summary>
+    /// <summary>The storage engine's total size: <see cref="StoreBytes"/> plus unused space.</summary>
     public long EngineBytes { get; set; }
 
     /// <summary>The storage quota, above which the node raises an alarm; null if there is none.</summary>
@@ -71,7 +74,9 @@ internal sealed record NodeReport
     public long SupportedVersion { get; set; } = 1;
     public long RequiredVersion { get; set; } = 1;
 
-    /// <summary>Equal on every node at an equal <see cref="StateHashIndex"/>.</summary>
+    /// <summary>
+    /// A hash of the replicated state. All nodes must have the same hash at the same <see cref="StateHashIndex"/>.
+    /// </summary>
     public string StateHash { get; set; } = "";
     public ulong StateHashIndex { get; set; }
     public bool HasQuorum { get; set; }
@@ -85,7 +90,9 @@ internal sealed record NodeReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOutdated { get; set; }
 
-    /// <summary>Whether the node is fetching corrupt log entries from its peers, which needs no quorum.</summary>
+    /// <summary>
+    /// Whether the node is fetching copies of its corrupt log entries from its peers, which needs no quorum.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsRepairing { get; set; }
 
@@ -127,8 +134,8 @@ internal sealed record NodeReport
     public IReadOnlyList<string>? AuthWarnings { get; set; }
 
     /// <summary>
-    /// The active certificate restrictions, by flag. The value is 1, or the number of entries of a revocation list.
-    /// Null up to release 0.3.
+    /// The active certificate restrictions, by flag name. The value is the number of entries for a revocation list, and
+    /// 1 for any other flag. Releases up to 0.3 do not send this field.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, long>? TlsChecks { get; set; }
@@ -149,7 +156,7 @@ internal sealed record NodeReport
     [JsonIgnore]
     public TimeSpan RoundTrip { get; set; }
 
-    /// <summary>Why there is no status; null when there is one.</summary>
+    /// <summary>Why the status could not be fetched; null if it was.</summary>
     [JsonIgnore]
     public string? Problem { get; set; }
 

@@ -24,8 +24,8 @@ internal sealed record SelfReport(IReadOnlyList<Finding> Problems, Forecast? Quo
     public static readonly SelfReport Empty = new([], null, null);
 
     /// <summary>
-    /// The waits and rejections of the last minute, with their users and causes. Shown only to root; null if there were
-    /// none.
+    /// Describes the requests that had to wait or were rejected for lack of a resource in the last minute, with their
+    /// users and causes. Shown only to root; null if there were none.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? Shortages { get; init; }

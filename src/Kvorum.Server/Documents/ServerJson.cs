@@ -16,12 +16,13 @@ namespace Kvorum.Server;
     GenerationMode = JsonSourceGenerationMode.Metadata, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     UseStringEnumConverter = true, IgnoreReadOnlyProperties = true, RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    ReadCommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true)] // People edit member.json.
+    // Operators may edit member.json by hand.
+    ReadCommentHandling = JsonCommentHandling.Skip, AllowTrailingCommas = true)]
 [JsonSerializable(typeof(ChangePlan))]
 [JsonSerializable(typeof(ChangeResult))]
 [JsonSerializable(typeof(ConfStateRow))]
 [JsonSerializable(typeof(JsonArray))]
-[JsonSerializable(typeof(JsonElement))] // The addresses in a status that is passed on.
+[JsonSerializable(typeof(JsonElement))] // The type of the Members values in a relayed NodeReport.
 [JsonSerializable(typeof(JsonNode))]
 [JsonSerializable(typeof(JsonObject))]
 [JsonSerializable(typeof(LabAddition))]
@@ -67,14 +68,17 @@ internal sealed partial class ServerJson : JsonSerializerContext
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>One object with the fields of all <paramref name="documents"/>, in order.</summary>
+    /// <summary>Merges the fields of all <paramref name="documents"/>, in order, into one JSON object.</summary>
     public static JsonObject ToObject(params object[] documents) => new(
         documents.Select(document => JsonSerializer.SerializeToNode(
                 document, document.GetType(), ContextOf(document.GetType())))
             .OfType<JsonObject>().SelectMany(fields => fields)
             .Select(pair => KeyValuePair.Create(pair.Key, pair.Value?.DeepClone())));
 
-    /// <summary>The status has snake_case names; all other documents have camelCase names.</summary>
+    /// <summary>
+    /// Returns the serializer context for a type: snake_case names for the status documents, and camelCase for all
+    /// others.
+    /// </summary>
     private static ServerJson ContextOf(Type type) => type == typeof(StatusResponse) || type == typeof(BackupStatus)
         || type == typeof(ArchiveStatus) || type == typeof(NodesResponse)
         ? LazyInitializer.EnsureInitialized(

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Approximate durations for people.</summary>
+/// <summary>Formats durations for display, rounded down to one unit.</summary>
 internal static class TimeText
 {
     /// <summary>Formats a duration, such as "90 s", "12 min" or "3 days".</summary>

@@ -6,12 +6,13 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Registers a service while the host is built, unless the application has its own by then. Registering it earlier
-/// would silently disable the application's <c>TryAdd</c>, and so send its writes to another cluster.
+/// Registers a default service while the host is being built, unless the application has registered its own by then.
+/// Registering it earlier would turn the application's <c>TryAdd</c> of its own client into a no-op, and so silently
+/// send its writes to the wrong cluster.
 /// </summary>
 /// <remarks>
-/// The hook is the one that <c>WebApplicationFactory</c> uses. <c>ConfigureContainer</c> would replace the
-/// application's choice of container.
+/// It hooks into the "HostBuilding" diagnostic event, as <c>WebApplicationFactory</c> does. Using
+/// <c>ConfigureContainer</c> instead would override the application's choice of container.
 /// </remarks>
 internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
@@ -35,7 +36,7 @@ internal sealed class DefaultService : IObserver<DiagnosticListener>, IObserver<
     {
         if (value.Name == "Microsoft.Extensions.Hosting")
         {
-            _ = value.Subscribe(this); // The subscription ends with the listener, once that host is built.
+            _ = value.Subscribe(this); // No need to unsubscribe: the listener is disposed once its host is built.
         }
     }
 

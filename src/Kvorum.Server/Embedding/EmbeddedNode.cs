@@ -12,9 +12,11 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// An application's embedded node. It starts before the application's services and web server and stops after them, so
-/// they can use it at any time. A call of its client starts it even earlier.
+/// they can use it at any time. If its client is called before the host starts, that call starts the node.
 /// </summary>
-/// <remarks>It never exits the process. If it fails, its log, its health check and each call report that.</remarks>
+/// <remarks>
+/// The node never exits the process. A failure is reported in the log, by the health check, and by every later call.
+/// </remarks>
 internal sealed class EmbeddedNode : IAsyncDisposable
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
@@ -30,7 +32,9 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly Lazy<Task<KvorumServer>> _opening;
 
-    /// <summary>Ends a start that is under way, and prevents a later one. It holds nothing to dispose.</summary>
+    /// <summary>
+    /// Cancels a start that is in progress, and prevents a later one. It has no timer, so it needs no disposal.
+    /// </summary>
     private readonly CancellationTokenSource _abandon = new();
     private volatile bool _hasClient;
     private volatile KvorumServer? _server;
@@ -68,19 +72,22 @@ internal sealed class EmbeddedNode : IAsyncDisposable
 
     public KvorumClientOptions ClientOptions { get; }
 
-    /// <summary>An in-process client has connected.</summary>
+    /// <summary>Whether an in-process client has ever connected, or tried to.</summary>
     public bool HasClient => _hasClient;
 
     /// <summary>Null until the node has started.</summary>
     public KvorumServer? Server => _server;
 
-    /// <summary>Set before <see cref="Server"/>. A comparison with backups waits for the first quorum.</summary>
+    /// <summary>
+    /// The check whether the cluster has lost data that its backups hold; the result is null if not. It is assigned
+    /// before <see cref="Server"/>, and may not complete until the cluster first has a quorum.
+    /// </summary>
     public Task<LostData?> Loss { get; private set; } = Task.FromResult<LostData?>(null);
 
     /// <summary>Opens the node; a leader may not be known yet, because the other members may start later.</summary>
     /// <exception cref="OptionsValidationException">An option, or a file it names, is wrong.</exception>
     /// <exception cref="IOException">
-    /// A port is busy, the data directory cannot be used, or the cluster does not take this node in.
+    /// A port is busy, the data directory cannot be used, or the cluster refuses this node.
     /// </exception>
     public async Task StartAsync(CancellationToken cancel)
     {
@@ -88,10 +95,12 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         await _opening.Value.ConfigureAwait(false);
     }
 
-    /// <summary>Streams of network clients end now: the program's web server waits for them.</summary>
+    /// <summary>
+    /// Ends the streams of network clients, because the application's web server would wait for them at shutdown.
+    /// </summary>
     public void BeginDraining() => _server?.BeginDraining();
 
-    /// <summary>Hands leadership over and closes the node; takes a few seconds at most.</summary>
+    /// <summary>Transfers leadership and closes the node; takes a few seconds at most.</summary>
     public async ValueTask DisposeAsync()
     {
         await _abandon.CancelAsync().ConfigureAwait(false);
@@ -117,7 +126,8 @@ internal sealed class EmbeddedNode : IAsyncDisposable
                 await Kvorum.ReadAsync(anyKey, Consistency.Linearizable, server.Context.Gate.Timeout, cancel)
                     .ConfigureAwait(false);
 
-                // The caller goes on to block in Run(), which must not hold the thread that serves other waiters.
+                // Continue on another thread. The caller typically blocks in the host's Run() next, and must not do so
+                // on the thread that completes other requests.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 return;
             }
@@ -133,7 +143,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Answers a request whose path begins at the node's root.</summary>
+    /// <summary>Handles an HTTP request whose path is relative to the node's root.</summary>
     public Task HandleAsync(HttpContext http) => _routes is { } routes
         ? routes(http)
         : ProblemWriter.WriteAsync(
@@ -175,7 +185,11 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         return server;
     }
 
-    /// <summary>A build never touches real data or peers, and tests do not share the default directory.</summary>
+    /// <summary>
+    /// Returns the server options. A build tool gets default options and a temporary directory, so that it never
+    /// touches real data or peers. A single node under test also gets a temporary directory instead of the default one,
+    /// so that tests do not share data.
+    /// </summary>
     private ServerOptions ChooseSettings()
     {
         var options = ToolHost.IsBuild ? new KvorumOptions() : _options.Get(_key);
@@ -188,7 +202,10 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         return EmbeddedOptions.Of(options, _key, _temporary?.FullName ?? _environment.ContentRootPath);
     }
 
-    /// <summary>Build tools never dispose the host. A failure here must not fail the build.</summary>
+    /// <summary>
+    /// Closes the node and deletes its temporary directory at process exit, because build tools never dispose the host.
+    /// Exceptions are ignored, so that they cannot fail the build.
+    /// </summary>
     private void DisposeAtExit(object? sender, EventArgs e) => Task.WaitAny([DisposeAsync().AsTask()], ExitWaitMax);
 
     private async Task<LostData?> FindLossAsync(KvorumServer server, string backupPath)
@@ -218,7 +235,10 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         return backup;
     }
 
-    /// <summary>Starts the node if the host has not: a client may be needed before that, as for settings.</summary>
+    /// <summary>
+    /// Opens an in-process connection, and starts the node first if the host has not yet done so. A client may be
+    /// needed that early, for example to load configuration.
+    /// </summary>
     private async Task<Stream> ConnectAsync(CancellationToken cancel)
     {
         _hasClient = true;
@@ -267,7 +287,7 @@ internal sealed class EmbeddedNode : IAsyncDisposable
         {
             await server.StopAsync().ConfigureAwait(false);
         }
-#pragma warning disable CA1031 // Whatever the node's end brings, the program goes on.
+#pragma warning disable CA1031 // A failure to close the node must not crash the application.
         catch (Exception error)
 #pragma warning restore CA1031
         {

@@ -12,8 +12,9 @@ namespace Kvorum.Server;
 /// </summary>
 /// <remarks>
 /// Each method has two overloads. One takes source-generated metadata, which trimmed applications need. The other uses
-/// reflection with <see cref="JsonSerializerOptions.Web"/>. A value that would not be read back as it is, is refused
-/// with an <see cref="ArgumentException"/>, or logged as a warning if only a computed or settable property differs.
+/// reflection with <see cref="JsonSerializerOptions.Web"/>. A value that would not survive the round trip through JSON
+/// is rejected with an <see cref="ArgumentException"/>. If only a computed or settable property would differ, the value
+/// is written and a warning is logged.
 /// </remarks>
 public static class JsonKeys
 {

@@ -18,8 +18,9 @@ public static class KvorumHosting
     public const string DefaultPrefix = "/kvorum";
 
     /// <summary>
-    /// etcd's clients know no prefix. Its packages are no other program's; the health and reflection services of gRPC
-    /// may be, so they are served at <see cref="KvorumOptions.ClientUrls"/> only.
+    /// The gRPC routes that are mapped at the application's root, because etcd clients support no path prefix. etcd's
+    /// package names cannot clash with the application's services. The standard gRPC health and reflection services
+    /// could, so they are served only at <see cref="KvorumOptions.ClientUrls"/>.
     /// </summary>
     private static readonly string[] GrpcPaths =
         ["/etcdserverpb.{service}/{method}", "/v3lockpb.{service}/{method}", "/v3electionpb.{service}/{method}"];

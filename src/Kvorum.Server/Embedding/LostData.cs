@@ -6,13 +6,16 @@ namespace Kvorum.Server;
 /// Evidence that a cluster has lost data. A cluster recreated on empty disks gets its former id, so a backup with that
 /// id and a higher revision indicates a loss, unless another cluster with the same settings wrote it.
 /// </summary>
-/// <param name="Known">All backups with this id when the node started.</param>
+/// <param name="Known">The backup files with this cluster id that existed when the node started.</param>
 internal sealed record LostData(string BackupFile, long Revision, ulong Cluster, string[] Known, string DataPath)
 {
     /// <summary>A marker file in the data directory, so that a restart does not hide a loss.</summary>
     private const string MarkerName = "started-empty";
 
-    /// <summary>Whether the node started on an empty directory, and no check has cleared it since.</summary>
+    /// <summary>
+    /// Whether the node started on an empty directory, now or earlier, and data loss has not been ruled out since.
+    /// Creates the marker file if the directory is empty.
+    /// </summary>
     public static bool IsSuspected(string dataPath, bool isEmpty)
     {
         var marker = Path.Combine(dataPath, MarkerName);
@@ -25,7 +28,8 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
     }
 
     /// <summary>
-    /// Removes the marker, but only if the backup directory can be listed. It may not be mounted yet.
+    /// Deletes the marker file, but only if the backup directory can be listed. If it cannot, it may not be mounted
+    /// yet, and the backups must be checked again later.
     /// </summary>
     public static void EndSuspicion(string dataPath, string backupPath) => TryChange(() =>
     {
@@ -34,7 +38,8 @@ internal sealed record LostData(string BackupFile, long Revision, ulong Cluster,
     });
 
     /// <summary>
-    /// Dismisses the loss if the backup was moved away, or its cluster is still writing backups. Blocks on the disk.
+    /// Dismisses the loss if the backup was moved away, or if the cluster that wrote it is still writing backups and so
+    /// must be a different one. Blocks on disk I/O.
     /// </summary>
     public bool TryDismiss()
     {

@@ -9,7 +9,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class ToolHost
 {
-    /// <summary>Build-time OpenAPI generation by ASP.NET Core, Swashbuckle or NSwag.</summary>
+    /// <summary>Whether this process is a build-time OpenAPI generator of ASP.NET Core, Swashbuckle or NSwag.</summary>
     public static bool IsBuild { get; } = Assembly.GetEntryAssembly()?.GetName().Name
         is "GetDocument.Insider" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
@@ -23,8 +23,8 @@ internal static class ToolHost
         .Any(IsTestType);
 
     /// <summary>
-    /// Whether a type is the test server, or the factory that registers it. Base types count, because users derive from
-    /// the factory.
+    /// Whether a type is the test server, or the factory that registers it. Base types are checked too, because users
+    /// derive from the factory.
     /// </summary>
     private static bool IsTestType(Type? type) => type is not null
         && (type.Namespace is "Microsoft.AspNetCore.TestHost" or "Microsoft.AspNetCore.Mvc.Testing"

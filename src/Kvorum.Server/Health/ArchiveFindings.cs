@@ -12,7 +12,8 @@ internal static class ArchiveFindings
     public const string NotServing = "the cluster does not confirm its state";
 
     /// <summary>
-    /// The code for a follower that sees no new archive files. A leader that writes none causes it too.
+    /// The finding code for a follower that sees no new files in the archive: either its storage is not shared with the
+    /// leader, or the leader writes none.
     /// </summary>
     public const string NotShared = "archive-not-shared";
 

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Scheduled backups that fail or are late.</summary>
+/// <summary>Diagnoses scheduled backups that fail or are late.</summary>
 internal static class BackupFindings
 {
     /// <summary>Extra time allowed for writing a backup, which may take longer than a short interval.</summary>

@@ -8,8 +8,8 @@ namespace Kvorum.Server.Monitoring;
 internal static class CertificateExpiry
 {
     /// <summary>
-    /// Warnings start only in the last sixth of a lifetime, because short-lived certificates are normally renewed with
-    /// a third or half left.
+    /// Warnings start only in the last sixth of a certificate's lifetime, because short-lived certificates are normally
+    /// renewed with a third or half of it left.
     /// </summary>
     private const int LifetimeParts = 6;
 

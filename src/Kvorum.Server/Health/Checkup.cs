@@ -69,7 +69,8 @@ internal sealed record Checkup(IReadOnlyList<NodeCheckup> Nodes, MembersReport? 
         Membership?.Members.FirstOrDefault(member => member.Id == node.Now.NodeId);
 
     /// <summary>
-    /// Whether a responding node is connected to this one, which shows that it runs even if we cannot reach it.
+    /// Whether another responding node is connected to the given node, which shows that the node is running even if the
+    /// probe could not reach it.
     /// </summary>
     public bool IsConnectedToOthers(NodeCheckup node) =>
         Responding.Any(other => other != node && other.Now.Connected.GetValueOrDefault(node.Now.Name));

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>From what is known of a cluster to what is wrong with it. Asks nobody.</summary>
+/// <summary>Derives a cluster's problems from the collected node reports. Makes no network calls.</summary>
 internal static class Diagnosis
 {
     /// <summary>Describes a cluster without findings. During an election, some nodes know no leader.</summary>
@@ -10,7 +10,7 @@ internal static class Diagnosis
                 + $"{string.Join(", ", checkup.Responding.Select(node => node.Name))} responded."
             : "A leader is being elected. Nothing else is wrong.";
 
-    /// <summary>The worst first; empty when nothing is wrong.</summary>
+    /// <summary>Returns the cluster's findings, the most severe first; empty when nothing is wrong.</summary>
     public static IReadOnlyList<Finding> Of(Checkup checkup)
     {
         if (!checkup.Responding.Any())
@@ -48,7 +48,7 @@ internal static class Diagnosis
         var before = checkup.Responding.Select(node => node.Before).OfType<NodeReport>();
         if (LeaderFindings.TwoLeaders(before, checkup.Responding.Select(node => node.Now)) is { } split)
         {
-            // The other rules assume one membership and one log.
+            // Skip the other rules, because they assume that all nodes share one membership and one log.
             return Merge([split], checkup.Responding.Select(node => node.Now));
         }
 
@@ -68,7 +68,7 @@ internal static class Diagnosis
         return Merge(observed, checkup.Responding.Select(node => node.Now));
     }
 
-    /// <summary>The rules that need no other node.</summary>
+    /// <summary>Applies only the rules that can be evaluated from a single node's report.</summary>
     public static IEnumerable<Finding> OfOneNode(NodeReport node)
     {
         var checkup = new Checkup([new NodeCheckup(null, node)], null, 0);
@@ -92,7 +92,11 @@ internal static class Diagnosis
     private static bool Covers(Finding known, Finding problem) =>
         known.Nodes.Count == 0 || !problem.Nodes.Except(known.Nodes).Any();
 
-    /// <summary>Without a quorum every node has symptoms; otherwise the cause must be on the same node.</summary>
+    /// <summary>
+    /// Whether one finding is the cause of another. A lost quorum explains symptoms on every node, and an archive that
+    /// fails, lags or is missing on some nodes explains why a follower sees no new files. Any other cause must be on
+    /// the same node as the symptom.
+    /// </summary>
     private static bool Explains(Finding cause, Finding symptom) => cause.Code is "no-quorum"
         || (symptom.Code is ArchiveFindings.NotShared
             && cause.Code is "archive-failed" or "archive-lag" or "archive-partial")

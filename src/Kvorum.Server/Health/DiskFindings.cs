@@ -55,7 +55,10 @@ internal static class DiskFindings
         }
     }
 
-    /// <summary>Describes the earliest quota and disk forecasts, if they are too distant to be findings.</summary>
+    /// <summary>
+    /// Describes when the first node's quota and the first node's disk will be full, unless that is soon enough to be
+    /// reported as a finding.
+    /// </summary>
     public static IEnumerable<string> Outlook(Checkup checkup) => checkup.Responding
         .SelectMany(node => new[] { ("quota", node.Now.SelfCheck?.Quota), ("disk", node.Now.SelfCheck?.Disk) }
             .Where(one => one.Item2 is not null).Select(one => (Kind: one.Item1, Forecast: one.Item2!, node.Name)))

@@ -1,8 +1,8 @@
 namespace Kvorum.Server.Doctor;
 
 /// <summary>
-/// Advice for a command that was pointed at an embedding application's port, which has a route prefix and often no
-/// gRPC.
+/// Advice for a user who pointed a CLI command at the HTTP port of an application that embeds a node. That port serves
+/// the node under a route prefix, and often has no gRPC.
 /// </summary>
 internal static class EmbeddedAdvice
 {

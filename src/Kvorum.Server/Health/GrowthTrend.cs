@@ -4,8 +4,9 @@ namespace Kvorum.Server.Monitoring;
 
 /// <summary>Estimates from samples of a resource's use when it will be exhausted. Not thread-safe.</summary>
 /// <remarks>
-/// A minute, an hour and a day are each divided into four periods, of which the lowest use is kept. The rate is the
-/// smallest rise from one period to the next, so neither a single import nor a sawtooth counts as growth.
+/// There are three windows: a minute, an hour and a day. Each is divided into four periods, and the lowest usage in
+/// each period is kept. The growth rate is the smallest rise from one period to the next, so neither a single import
+/// nor a sawtooth pattern is mistaken for growth.
 /// </remarks>
 internal sealed class GrowthTrend
 {
@@ -13,9 +14,13 @@ internal sealed class GrowthTrend
 
     private readonly Window[] _windows = [new(15), new(15 * 60), new(6 * 3600)];
 
+    /// <summary>Records a sample of the usage and returns the resulting forecast.</summary>
     /// <param name="second">The sample's time, in seconds of a monotonic clock.</param>
     /// <param name="remaining">The bytes that remain.</param>
-    /// <returns>The earliest forecast that is due, else that of the longest window with growth.</returns>
+    /// <returns>
+    /// The earliest forecast that is near enough to warn about; otherwise the forecast of the longest window that shows
+    /// growth; null if none does.
+    /// </returns>
     public Forecast? Add(long second, long used, long remaining)
     {
         Forecast[] forecasts = [.. _windows.Select(window => window.Add(second, used, remaining)).OfType<Forecast>()];
@@ -26,7 +31,8 @@ internal sealed class GrowthTrend
     private sealed class Window(int periodSeconds)
     {
         /// <summary>
-        /// The lowest use in each period, oldest first. The current period's may still fall, so forecasts ignore it.
+        /// The lowest usage in each period, oldest first. Forecasts ignore the last entry, because the minimum of the
+        /// current period may still fall.
         /// </summary>
         private readonly List<long> _lows = [];
         private long _period;

@@ -45,7 +45,7 @@ internal static class HealthRoutes
             {
                 var checks = await checksAsync(request.RequestAborted).ConfigureAwait(false);
 
-                // A stopped node fails before it reaches the requested check, so report the checks that ran.
+                // A stopped node skips the later checks. If the requested one was skipped, report those that ran.
                 var found = Array.FindAll(checks, check => check.Name == one);
                 await RespondAsync(request, one, found.Length > 0 ? found : checks).ConfigureAwait(false);
             });

@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Warns about uncompacted history while there is still time to restart nodes with a retention.</summary>
+/// <summary>
+/// Warns about uncompacted history before it fills the quota, and about nodes whose compaction settings differ.
+/// </summary>
 internal static class HistoryFindings
 {
     public static IEnumerable<Finding> Of(Checkup checkup) => Filling(checkup).Concat(Differing(checkup));
@@ -42,7 +44,10 @@ internal static class HistoryFindings
         };
     }
 
-    /// <summary>Older nodes do not report the size of their history, so revisions stand in for it.</summary>
+    /// <summary>
+    /// Whether a node that does not trim its history automatically uses over half of its quota and retains much
+    /// history. That is judged by the number of revisions, because older releases do not report the history's size.
+    /// </summary>
     private static bool IsFilling(NodeReport node) => !node.TrimsHistory && node.StoreBytes > node.StoreBytesMax / 2
         && node.Revision - node.CompactedRevision > (node.CompactedRevision == 0 ? 1 : node.KeyCount);
 }

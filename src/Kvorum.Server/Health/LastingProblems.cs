@@ -4,13 +4,14 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server.Monitoring;
 
 /// <summary>
-/// Finds problems that persisted over a node's last few seconds. A normal election is too short to count.
+/// Finds problems that persisted over a node's last few seconds. A normal election is too short to be reported.
 /// </summary>
-/// <param name="samples">One per second, oldest first.</param>
+/// <param name="samples">The node's recent samples: one per second, oldest first.</param>
 internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong, string> nameOf, long electionTimeoutMs)
 {
     /// <summary>
-    /// Errors must occur in at least this many seconds. Fewer could result from a single election or burst.
+    /// Errors are reported only if they occur in at least this many different seconds. Fewer could result from a single
+    /// election or burst.
     /// </summary>
     private const int ErrorSecondsMin = 3;
 
@@ -83,8 +84,9 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
     }
 
     /// <summary>
-    /// Counts the seconds in which requests failed. Failures before the node first had a leader and a state are ignored
-    /// if it has had a leader since: probes cause them after every start, and while a new member receives its snapshot.
+    /// Counts the seconds in which requests failed. If the node has had a leader ever since it first found one,
+    /// failures from before it had a leader and had applied anything are ignored. Health probes cause such failures
+    /// after every start, and while a new member receives its snapshot.
     /// </summary>
     private int SecondsFailing()
     {
@@ -133,8 +135,8 @@ internal sealed class LastingProblems(IReadOnlyList<Sample> samples, Func<ulong,
         : null;
 
     /// <summary>
-    /// Reports a disk that was slow in nearly every second. A second counts if slow syncs ended in it, or one was still
-    /// running at its end.
+    /// Reports a disk that was slow in nearly every second. A second is slow if too many of the log syncs that finished
+    /// in it were slow, or if a slow sync was still running at its end.
     /// </summary>
     private Finding? SlowDisk()
     {

@@ -4,10 +4,14 @@ namespace Kvorum.Server.Doctor;
 internal static class LeaderFindings
 {
     /// <summary>
-    /// Returns the finding for two lasting leaders, or null. A deposed leader also calls itself leader for an election
-    /// timeout, but it has an older term than its successor, and the two list each other as members.
+    /// Returns a finding if two nodes lead separate clusters in both samples; otherwise null. A deposed leader, which
+    /// still calls itself leader for an election timeout, is not reported: it has an older term than its successor, and
+    /// the two list each other as members.
     /// </summary>
-    /// <param name="before">An earlier sample of the same nodes, because one sample may span a transfer.</param>
+    /// <param name="before">
+    /// An earlier sample of the same nodes. A single sample could show two leaders because leadership moved while it
+    /// was taken.
+    /// </param>
     public static Finding? TwoLeaders(IEnumerable<NodeReport> before, IEnumerable<NodeReport> now)
     {
         var earlier = before.Where(node => node.IsLeader).Select(node => (node.NodeId, node.Term)).ToHashSet();

@@ -7,7 +7,10 @@ internal static class LimitFindings
 {
     private const int ConnectionsPercentMax = 90;
 
-    /// <summary>Enough for the files of a snapshot, some log segments and a merge of the engine.</summary>
+    /// <summary>
+    /// Fewer free inodes than this are reported. It is enough for the files of a snapshot, some log segments and a
+    /// compaction in the storage engine.
+    /// </summary>
     private const ulong FreeInodesMin = 100;
 
     /// <param name="openFilesMax">The limit of open files, if that is what limits the connections.</param>

@@ -7,7 +7,8 @@ internal static class QuorumFindings
     {
         NodeCheckup[] silent = [.. checkup.Nodes.Where(node => !node.HasResponded)];
 
-        // A hung process keeps its connections, so without a leader a connection does not prove that a node works.
+        // A node that does not respond is considered down, unless there is a leader and other nodes are connected to
+        // it. Without a leader a connection proves nothing, because a hung process keeps its connections.
         var isLed = checkup.Responding.Any(node => node.Now.Leader is not null);
         NodeCheckup[] down = [.. silent.Where(node => !isLed || !checkup.IsConnectedToOthers(node))];
         NodeCheckup[] voteless = [.. checkup.Responding.Where(node => IsVoter(checkup, node) && !CanVote(node))];
@@ -93,7 +94,8 @@ internal static class QuorumFindings
         };
     }
 
-    /// <returns>The advice; null if all voters run and are connected but too few may vote.</returns>
+    /// <summary>Returns advice on how to regain the quorum.</summary>
+    /// <returns>Null if waiting cannot help: all voters are running and connected, but too few may vote.</returns>
     private static string? StepToQuorum(Checkup checkup, NodeCheckup[] missing, int needed)
     {
         string[] down =
@@ -121,7 +123,8 @@ internal static class QuorumFindings
                 + "logs, and run this again.";
     }
 
-    /// <param name="survivor">The voter with the longest log.</param>
+    /// <summary>Returns advice on how to recover from a permanent loss of the quorum.</summary>
+    /// <param name="survivor">The available voter with the most up-to-date log; null if there is none.</param>
     private static string Recovery(NodeReport? survivor)
     {
         if (survivor is null)

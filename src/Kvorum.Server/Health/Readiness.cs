@@ -4,17 +4,17 @@ using Kvorum.Server.Rest;
 
 namespace Kvorum.Server;
 
-/// <summary>One thing that must hold for a node to be healthy.</summary>
-/// <param name="Failure">Null when it holds, else why not.</param>
+/// <summary>The result of one liveness or readiness check.</summary>
+/// <param name="Failure">Why the check failed; null if it passed.</param>
 internal readonly record struct HealthCheck(string Name, string? Failure)
 {
     public bool Holds => Failure is null;
 }
 
-/// <summary>Finds out whether the node lives, and whether it can serve.</summary>
+/// <summary>Runs the node's liveness and readiness checks.</summary>
 internal sealed class Readiness(ServerContext context)
 {
-    /// <summary>Names of etcd's checks, each with a path of its own.</summary>
+    /// <summary>The names of etcd's health checks. Each is also served at its own sub-path.</summary>
     public const string SerializableRead = "serializable_read";
 
     public const string LinearizableRead = "linearizable_read";
@@ -23,30 +23,41 @@ internal sealed class Readiness(ServerContext context)
 
     public const string NonLearner = "non_learner";
 
-    /// <summary>How long the confirming read may take; a probe usually gives up after 1 s itself.</summary>
+    /// <summary>
+    /// The minimum timeout of a check's test read. It is just below 1 s, the usual timeout of a health probe.
+    /// </summary>
     private static readonly TimeSpan ReadTimeoutMin = TimeSpan.FromMilliseconds(900);
 
-    /// <summary>The key of the confirming read; whether it exists does not matter.</summary>
+    /// <summary>The query for a check's test read. It does not matter whether the key exists.</summary>
     private static readonly RangeQuery Probe = new(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty) { CountOnly = true };
 
-    /// <summary>Grows with the election timeout, which is raised where round trips are long.</summary>
+    /// <summary>
+    /// The test read's timeout. It scales with the election timeout, which operators raise on high-latency networks.
+    /// </summary>
     private TimeSpan ReadTimeout => ReadTimeoutMin * Math.Max(1, context.Options.ElectionTimeout.TotalSeconds);
 
     public static bool IsLearner(NodeStatus status) =>
         !status.Members.Any(member => member.Node == status.Node && member.IsVoter);
 
-    /// <summary>Unlike in etcd it is no part of readiness, because a learner serves every request.</summary>
+    /// <summary>
+    /// Checks that this node is not a learner. Unlike in etcd, the check is not part of /readyz, because a learner here
+    /// serves every kind of request.
+    /// </summary>
     public HealthCheck Voting() => new(NonLearner, IsLearner(context.Status) ? "the member is a learner" : null);
 
-    /// <summary>Whether the process should be left running: false only when its node has stopped by itself.</summary>
-    /// <remarks>Why it stopped is in its log: the reason may name files, and anybody may ask here.</remarks>
+    /// <summary>
+    /// The basic liveness check, which fails only if the node has stopped while the process still runs.
+    /// </summary>
+    /// <remarks>
+    /// The reason for the stop is only logged, because it may name files and this endpoint needs no login.
+    /// </remarks>
     public HealthCheck Live() =>
         new("node", context.Status is { StopReason: not null } or { Role: NodeRole.Stopped }
             ? "the node has stopped"
             : null);
 
     /// <summary>
-    /// The first alarm that stands, as etcd's /health tells it; null when there is none but those that do not matter.
+    /// Returns the first active alarm that is not ignored, worded as in etcd's /health; null if there is none.
     /// </summary>
     public string? Alarm(IReadOnlyCollection<string?> ignored) => context.Status.Alarms
         .Select(alarm => StatusRoutes.NameOf(alarm.Kind))
@@ -54,21 +65,21 @@ internal sealed class Readiness(ServerContext context)
         .Select(name => $"ALARM {name}")
         .FirstOrDefault();
 
-    /// <summary>Whether this node answers local reads: alive and not stopping.</summary>
+    /// <summary>Checks that this node can serve local reads: it is alive and not shutting down.</summary>
     public HealthCheck[] Serving() =>
         [Live(), new("serving", context.Lifetime.IsDraining ? "the server is stopping" : null)];
 
     /// <summary>
-    /// Whether the process should be left running, in etcd's checks: it has not stopped, and a read of what it has is
-    /// answered, be it by an alarm.
+    /// Runs the checks of /livez: the node has not stopped, and a local (serializable) read completes. A read that is
+    /// refused because of the CORRUPT alarm still passes.
     /// </summary>
     public async Task<HealthCheck[]> LiveAsync(CancellationToken cancel) =>
         [Live(), new(SerializableRead, await ReadAsync(Consistency.Local, cancel).ConfigureAwait(false))];
 
     /// <summary>
-    /// Whether requests should be sent here: alive, not stopping, able to write, and one linearizable read went
-    /// through, which proves a leader, a quorum, and that this node has applied all that was committed when it asked
-    /// (thesis §6.4).
+    /// Runs the checks of /readyz: the node is alive, is not shutting down, can write its log, and completes a
+    /// linearizable read. That read proves that there is a leader with a quorum, and that this node has applied
+    /// everything that was committed when the read began (thesis §6.4).
     /// </summary>
     public async Task<HealthCheck[]> ReadyAsync(CancellationToken cancel)
     {
@@ -80,7 +91,7 @@ internal sealed class Readiness(ServerContext context)
 
         var failure = await ReadAsync(Consistency.Linearizable, cancel).ConfigureAwait(false);
         var local = await ReadAsync(Consistency.Local, cancel).ConfigureAwait(false);
-        var status = context.Status; // After the read, which may have waited for an election.
+        var status = context.Status; // Read the status last, because the reads may have waited for an election.
         var leader = new HealthCheck("leader", status.Leader is null ? NoLeader(status, context) : null);
         var quorum = new HealthCheck("quorum", status.HasQuorum ? null : "no contact with a quorum");
         var isCorrupt = status.Alarms.Any(alarm => alarm.Kind is AlarmKind.Corrupt);
@@ -95,7 +106,10 @@ internal sealed class Readiness(ServerContext context)
         ];
     }
 
-    /// <summary>Only for a node that enables authentication itself. Any other must be reachable for that.</summary>
+    /// <summary>
+    /// Checks that authentication is on, if this node is configured with a root password and so enables it itself.
+    /// Other nodes omit the check, because they must be ready before an operator can reach them to enable it.
+    /// </summary>
     private HealthCheck[] OwnAuth() => context.Options.Auth.RootPassword is null
         ? []
         : [new("auth", context.Gate.AwaitsFirstAuth ? "the node has not enabled authentication yet" : null)];
@@ -116,7 +130,8 @@ internal sealed class Readiness(ServerContext context)
     {
         if (consistency is Consistency.Local && (context.Gate.IsOutdated || context.Gate.IsSuspended))
         {
-            return null; // The node waits for a leader or an operator, and a restart would not help.
+            // Pass the check: the node is waiting for a leader or an operator, so a restart would not help.
+            return null;
         }
 
         try
@@ -126,7 +141,7 @@ internal sealed class Readiness(ServerContext context)
         }
         catch (ClusterCorruptException)
         {
-            return null; // The way to the data is as it should be; the alarm is a check of its own.
+            return null; // The read path works. The CORRUPT alarm is reported by a separate check.
         }
         catch (KvorumException error)
         {

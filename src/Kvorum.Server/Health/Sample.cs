@@ -6,7 +6,9 @@ namespace Kvorum.Server.Monitoring;
 /// <summary>A node's state and counters at one moment.</summary>
 /// <param name="Failures">Writes and linearizable reads that have failed so far.</param>
 /// <param name="Refusals">Connections and requests refused so far, by <see cref="LoadResource"/>.</param>
-/// <param name="RoundTripsMs">By peer name, as last measured while this node led.</param>
+/// <param name="RoundTripsMs">
+/// The round-trip time to each peer, by name, as last measured while this node was leader.
+/// </param>
 internal sealed record Sample(
     NodeStatus Status, SyncTimes Syncs, long Failures, IReadOnlyList<long> Refusals,
     IReadOnlyDictionary<string, long> RoundTripsMs)

@@ -19,8 +19,8 @@ internal sealed partial class SelfCheck(
     private readonly GrowthTrend _disk = new();
 
     /// <summary>
-    /// The window's length. It counts samples rather than time, so that a pause of this process is not blamed on other
-    /// nodes.
+    /// The number of samples over which a problem must persist. The window is measured in samples rather than time, so
+    /// that a pause of this process is not blamed on other nodes.
     /// </summary>
     private readonly int _windowSamples = (int)Math.Max(5, 4 * (context.Options.ElectionTimeout / Interval));
 
@@ -83,8 +83,8 @@ internal sealed partial class SelfCheck(
     }
 
     /// <summary>
-    /// Forecasts when the quota and the disk will be full. The log and trimmable history are excluded, because their
-    /// growth is temporary.
+    /// Forecasts when the quota and the disk will be full. The Raft log, and key history that is trimmed automatically,
+    /// are excluded because their growth is temporary.
     /// </summary>
     private SelfReport Forecast(Sample sample, NodeReport own)
     {

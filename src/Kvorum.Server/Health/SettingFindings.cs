@@ -6,8 +6,8 @@ namespace Kvorum.Server.Doctor;
 internal static class SettingFindings
 {
     /// <summary>
-    /// The longest acceptable round trip, in percent of the election timeout: 300 ms by default, plus a margin for
-    /// measurement.
+    /// The longest acceptable round trip, in percent of the election timeout: 30% (300 ms with the default timeout),
+    /// plus a margin for measurement error.
     /// </summary>
     private const int RoundTripPercentMax = 32;
 
@@ -19,8 +19,8 @@ internal static class SettingFindings
 
     private static Finding? Latency(Checkup checkup)
     {
-        // Use the stable leader's measurements. If latency keeps deposing leaders, fall back on former leaders' older
-        // ones.
+        // Use the round trips that the stable leader measured. If there is none, because the latency keeps causing
+        // elections, use the older measurements of former leaders.
         var leader = checkup.Responding.FirstOrDefault(
             node => node.IsLasting(report => report.IsLeader && report.Term == node.Now.Term));
         var timeoutMs = checkup.Responding.Select(node => node.Now.ElectionTimeoutMs).Where(ms => ms > 0)

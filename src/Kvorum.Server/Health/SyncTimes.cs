@@ -13,7 +13,8 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
     private const string Name = "kvorum_wal_sync_duration_seconds_bucket{le=\"";
 
     /// <summary>
-    /// The duration above which a sync is slow: a default heartbeat interval, which delays every write noticeably.
+    /// The duration above which a sync is slow. It equals the default heartbeat interval; a sync that long delays every
+    /// write noticeably.
     /// </summary>
     public const double SlowSeconds = 0.1;
 
@@ -71,7 +72,8 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
             : new SyncTimes([.. Buckets.Zip(before.Buckets, (now, then) => (now.Seconds, now.Count - then.Count))]);
 
     /// <summary>
-    /// Rounds a duration up to a bucket's bound, and returns the number of slower syncs with that bound.
+    /// Rounds a duration up to the next bucket bound. Returns how many syncs took longer than that bound, and the
+    /// bound.
     /// </summary>
     public (long Count, double Seconds) SlowerThan(double seconds)
     {

@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Doctor;
 
-/// <summary>Upgrades that are not finished, and builds that are too old for their cluster.</summary>
+/// <summary>Diagnoses unfinished upgrades, and builds that are too old for their cluster.</summary>
 internal static class UpgradeFindings
 {
     public static IEnumerable<Finding> Of(Checkup checkup)
@@ -35,7 +35,8 @@ internal static class UpgradeFindings
         }
     }
 
-    /// <param name="nodes">At least one node that responded.</param>
+    /// <summary>Describes the cluster version and, during an upgrade, whether a rollback is possible.</summary>
+    /// <param name="nodes">The reports of the nodes that responded; must not be empty.</param>
     public static string Summary(IReadOnlyList<NodeReport> nodes)
     {
         var version = nodes.Max(node => node.ClusterVersion);

@@ -7,8 +7,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Closes a refused connection before it accepts the next. Kestrel applies its own limit on the thread pool, so its
-/// accept loop can run ahead by any number of descriptors.
+/// A Kestrel transport that checks each accepted socket, and closes a refused one before accepting the next. Kestrel
+/// enforces its own connection limit later, on the thread pool, so its accept loop could otherwise open any number of
+/// file descriptors first.
 /// </summary>
 internal sealed class GatedTransport(IConnectionListenerFactory transport) : IConnectionListenerFactory
 {
@@ -21,7 +22,9 @@ internal sealed class GatedTransport(IConnectionListenerFactory transport) : ICo
 
     private sealed class Listener(IConnectionListener listener, Func<SafeHandle, bool> admits) : IConnectionListener
     {
-        /// <summary>After this many connections, the loop lets the thread pool admit or refuse them.</summary>
+        /// <summary>
+        /// The accept loop yields after this many connections, so that the thread pool can admit or refuse them.
+        /// </summary>
         private const int BatchConnections = 16;
 
         private long _accepts;

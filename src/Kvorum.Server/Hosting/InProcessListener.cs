@@ -9,8 +9,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Serves the clients in this process from a Kestrel host that has no socket. They get the routes and limits of a
-/// client port, and pass none of the application's middleware. The host starts at the first connection.
+/// Serves clients in the same process from a Kestrel host that has no socket. Their requests get the routes and limits
+/// of a client port, and bypass the application's middleware. The host starts at the first connection.
 /// </summary>
 internal sealed class InProcessListener(
     ServerContext context, Func<IServiceProvider, RequestDelegate> routes, ILoggerFactory loggers)
@@ -61,7 +61,7 @@ internal sealed class InProcessListener(
             _isClosed = true;
         }
 
-        // Not disposed, because a concurrent ConnectAsync may still read its token.
+        // The token source is not disposed, because a concurrent ConnectAsync may still read its token.
         await _closing.CancelAsync().ConfigureAwait(false);
         if (_host is not null)
         {

@@ -9,8 +9,8 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-// How a server is assembled, standalone or embedded, in start order: options, TLS, the data directory, the node, the
-// request gate, listeners, background work.
+// This file assembles a server, standalone or embedded. The parts start in this order: options, TLS, the data
+// directory, the node, the request gate, the listeners, the background jobs.
 public sealed partial class KvorumServer
 {
     /// <summary>Starts a node, and completes when it listens on its ports.</summary>
@@ -28,7 +28,7 @@ public sealed partial class KvorumServer
         ServerOptions options, ILoggerFactory loggers, CancellationToken cancel) =>
         StartAsync(options, loggers, TimeProvider.System, cancel);
 
-    /// <summary>The same with the clock of the program around the node.</summary>
+    /// <summary>Starts a node that uses the given time provider, such as the embedding application's.</summary>
     internal static Task<KvorumServer> StartAsync(
         ServerOptions options, ILoggerFactory loggers, TimeProvider time, CancellationToken cancel) =>
         StartAsync(options, new JobRunner(loggers.CreateLogger<KvorumServer>(), time), loggers, time, cancel);
@@ -170,7 +170,10 @@ public sealed partial class KvorumServer
             Marks = () => host.Node.Marks,
         };
 
-    /// <summary>Blocks while the directory is recovered. A lab calls it again to restart the node.</summary>
+    /// <summary>
+    /// Opens the node and builds its peer transport and listener. Blocks while the data directory is recovered. The
+    /// fault-injection lab calls this again to restart the node.
+    /// </summary>
     private static NodeHost.Parts OpenNode(
         ServerOptions options, MemberMetadata metadata, StartLock held, ServerTls tls, IdentityExchange exchange,
         Recording recording, FaultLab? lab, JobRunner jobs, ILoggerFactory loggers, TimeProvider time)

@@ -39,7 +39,9 @@ public sealed partial class KvorumServer : IAsyncDisposable
         InProcess = new InProcessListener(context, BuildRoutes, loggers);
     }
 
-    /// <summary>The current node. It is a new instance after the lab has stopped and restarted it.</summary>
+    /// <summary>
+    /// The current node. It is a new instance after the fault-injection lab has stopped and restarted it.
+    /// </summary>
     public KvorumNode Node => _host.Node;
 
     /// <summary>The client listen URLs, with the actual port in place of port 0.</summary>
@@ -63,12 +65,15 @@ public sealed partial class KvorumServer : IAsyncDisposable
     /// <summary>The shared server state, for code that serves clients from another host.</summary>
     internal ServerContext Context => _context;
 
-    /// <summary>Faults with the cause if the node stops on an error. A stop by the lab does not complete it.</summary>
+    /// <summary>
+    /// Completes when the node stops, and faults with the cause if it stops on an error. It does not complete when the
+    /// fault-injection lab stops the node.
+    /// </summary>
     public Task Stopped => _host.Lab?.Node.Stopped ?? Node.Stopped;
 
     /// <summary>
-    /// Completes with an explanatory message when this node is removed from its cluster, when another cluster has
-    /// replaced that one, or when the same member runs elsewhere. The server keeps running until the caller stops it.
+    /// Completes with an explanatory message when this node is removed from its cluster, when its cluster has been
+    /// replaced by another, or when the same member runs elsewhere. The server keeps running until the caller stops it.
     /// </summary>
     public Task<string> Removed => _watch.Removed;
 
@@ -101,7 +106,10 @@ public sealed partial class KvorumServer : IAsyncDisposable
         }
     }
 
-    /// <summary>With --auto-join, waits for a quorum to tell whether this node's data is obsolete.</summary>
+    /// <summary>
+    /// With --auto-join, waits until a cluster with a quorum responds, and returns whether this node's data is
+    /// obsolete. Without that flag, returns false.
+    /// </summary>
     internal async Task<bool> IsObsoleteAsync(CancellationToken cancel)
     {
         var options = _context.Options;
@@ -131,7 +139,7 @@ public sealed partial class KvorumServer : IAsyncDisposable
             shutdown.Run(() => part?.Dispose());
         }
 
-        shutdown.Run(() => _context.Gate.Audit?.Close()); // Last, because its disk may hang.
+        shutdown.Run(() => _context.Gate.Audit?.Close()); // Close the audit log last, because its disk may hang.
         shutdown.ThrowIfFailed();
     }
 

@@ -8,7 +8,10 @@ namespace Kvorum.Server;
 /// <summary>Resolves listen URLs to IP endpoints.</summary>
 internal static class ListenAddresses
 {
-    /// <summary>As in etcd, 0.0.0.0 and [::] both mean every address of every family that the machine has.</summary>
+    /// <summary>
+    /// Returns the endpoints to bind for a listen URL. As in etcd, 0.0.0.0 and [::] both mean all of the machine's IPv4
+    /// and IPv6 addresses.
+    /// </summary>
     /// <param name="all">
     /// All URLs of the listener. If one binds the same port on a specific IPv6 address, 0.0.0.0 binds only IPv4.
     /// </param>
@@ -26,7 +29,7 @@ internal static class ListenAddresses
         return [new IPEndPoint(Socket.OSSupportsIPv6 && !isIPv6Taken ? IPAddress.IPv6Any : IPAddress.Any, url.Port)];
     }
 
-    /// <summary>The URL of a bound socket. A wildcard keeps its spelling.</summary>
+    /// <summary>The URL of a bound socket. A wildcard host stays as configured (0.0.0.0 or [::]).</summary>
     public static Uri UrlOf(Uri url, IPEndPoint bound) =>
         new(IsWildcard(url) ? $"{url.Scheme}://{url.Host}:{bound.Port}" : $"{url.Scheme}://{bound}");
 
@@ -58,7 +61,10 @@ internal static class ListenAddresses
             ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
             : endpoint;
 
-    /// <summary>A URL's address, both loopback addresses for localhost, or what its name resolves to.</summary>
+    /// <summary>
+    /// Resolves a URL's host: an IP literal to itself, localhost to the IPv4 and IPv6 loopback addresses (IPv4 only for
+    /// port 0 or without IPv6), and any other name through DNS.
+    /// </summary>
     private static IEnumerable<IPEndPoint> Resolve(Uri url)
     {
         if (IPAddress.TryParse(url.IdnHost, out var literal))

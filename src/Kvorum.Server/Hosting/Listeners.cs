@@ -30,7 +30,9 @@ internal static class Listeners
         builder.WebHost.UseSockets(sockets =>
         {
             sockets.MaxReadBufferSize = budget.ReadAheadBytes;
-            sockets.Backlog = int.MaxValue; // A burst waits in the kernel, which reduces this to its own maximum.
+
+            // Let a burst of connections queue in the kernel, which caps this value at its own maximum.
+            sockets.Backlog = int.MaxValue;
         });
         builder.Services.AddSingleton(budget.Pools);
         builder.Services.RemoveAll<IConnectionListenerFactory>();
@@ -70,7 +72,10 @@ internal static class Listeners
         return app;
     }
 
-    /// <summary>Builds a host outside the budget, so that network clients cannot crowd out the application.</summary>
+    /// <summary>
+    /// Builds the host for in-process clients. Its connections are not counted in the connection budget, so that
+    /// network clients cannot crowd out the embedding application.
+    /// </summary>
     public static WebApplication BuildInProcess(
         IConnectionListenerFactory transport, EndPoint endpoint, ConnectionBudget budget, ILoggerFactory loggers)
     {
@@ -118,12 +123,15 @@ internal static class Listeners
         return builder.Build();
     }
 
-    /// <summary>Where a started host listens, with the ports chosen where the URLs said 0.</summary>
+    /// <summary>Returns the URLs on which a started host listens, with the actual port in place of port 0.</summary>
     /// <param name="among">Restricts the result to these configured URLs.</param>
     public static IReadOnlyList<Uri> UrlsOf(WebApplication app, IReadOnlyList<Uri>? among = null) =>
         app.Services.GetRequiredService<Bindings>().UrlsOf(among);
 
-    /// <summary>Starts a host; a port taken since the check gets the same message as one taken before.</summary>
+    /// <summary>
+    /// Starts a host. If another process has taken a port since the initial check, that check is repeated, because its
+    /// error message names the port's owner.
+    /// </summary>
     public static async Task StartAsync(
         WebApplication app, string option, IReadOnlyList<Uri> urls, CancellationToken cancel)
     {
@@ -156,8 +164,12 @@ internal static class Listeners
     private static void ConfigureForClients(KestrelServerOptions kestrel, ConnectionBudget budget)
     {
         kestrel.AddServerHeader = false;
-        kestrel.AllowAlternateSchemes = true; // HTTP/2 requests say "http" on what Kestrel takes for TLS.
-        kestrel.AllowHostHeaderOverride = true; // A target in absolute form wins over Host (RFC 9112 §3.2.2).
+
+        // PrefaceSniffer makes Kestrel treat plaintext HTTP/2 connections as TLS, but their requests carry the scheme
+        // "http". Allow that mismatch.
+        kestrel.AllowAlternateSchemes = true;
+        // An absolute-form request target overrides the Host header (RFC 9112 §3.2.2).
+        kestrel.AllowHostHeaderOverride = true;
         kestrel.RequestHeaderEncodingSelector = HeaderDecoding.For;
         var limits = kestrel.Limits;
         limits.MaxConcurrentConnections = ServerLimits.ClientConnectionsMax;
@@ -167,9 +179,14 @@ internal static class Listeners
         limits.MaxRequestHeadersTotalSize = ServerLimits.RequestHeadersBytesMax;
         limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
         limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
-        limits.KeepAliveTimeout = TimeSpan.FromDays(3650); // With "infinite", Kestrel closes idle ones at once.
+
+        // Never close idle connections. An infinite timeout would make Kestrel close them at once.
+        limits.KeepAliveTimeout = TimeSpan.FromDays(3650);
         limits.MinRequestBodyDataRate = new(ConnectionLimits.BodyBytesPerSecondMin, ConnectionLimits.RequestBodyGrace);
-        limits.MinResponseDataRate = null; // Set per request: in HTTP/2 one slow stream would end the others.
+
+        // RouteTable sets this rate per HTTP/1.1 request. In HTTP/2, a single slow stream would close the connection
+        // for all the others.
+        limits.MinResponseDataRate = null;
         budget.Configure(limits.Http2);
     }
 
@@ -207,7 +224,10 @@ internal static class Listeners
         return builder;
     }
 
-    /// <summary>The places where one host listens. Kestrel does not know which of them speak our TLS.</summary>
+    /// <summary>
+    /// Records the endpoints of one host with their configured URLs. Kestrel's own address list lacks the right
+    /// schemes, because TLS is handled by our middleware.
+    /// </summary>
     private sealed class Bindings
     {
         private readonly List<(ListenOptions Listen, Uri Url)> _all = [];
@@ -219,7 +239,10 @@ internal static class Listeners
                     binding.Listen.IPEndPoint is { } bound ? ListenAddresses.UrlOf(binding.Url, bound) : binding.Url),
         ];
 
-        /// <summary>Binds each address once. It serves its first URL with TLS and its first without.</summary>
+        /// <summary>
+        /// Binds each address once. If several URLs share an address, it serves the first TLS URL and the first
+        /// plaintext URL among them, and detects for each connection which applies.
+        /// </summary>
         public void Listen(
             KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve,
             ConnectionBudget? budget = null)
@@ -263,7 +286,9 @@ internal static class Listeners
             : ListenAddresses.Of(url, all);
     }
 
-    /// <summary>The embedding program owns signals and the end of the process.</summary>
+    /// <summary>
+    /// A host lifetime that does nothing, because the enclosing program handles signals and process exit.
+    /// </summary>
     private sealed class EmbeddedLifetime : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

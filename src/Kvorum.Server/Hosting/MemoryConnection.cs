@@ -6,7 +6,9 @@ namespace Kvorum.Server;
 /// <summary>The server's end of a connection made of two pipes.</summary>
 internal sealed class MemoryConnection : DefaultConnectionContext
 {
-    /// <summary>A writer waits at this limit, as it would for a socket's buffer.</summary>
+    /// <summary>
+    /// Applies back-pressure: a writer waits at 256 KiB of unread data, as it would on a full socket buffer.
+    /// </summary>
     private static readonly PipeOptions Buffers = new(
         pauseWriterThreshold: 256 * 1024, resumeWriterThreshold: 128 * 1024, useSynchronizationContext: false);
 

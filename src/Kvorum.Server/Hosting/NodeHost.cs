@@ -8,20 +8,22 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Owns the node, its transport and its peer listener. They stay open while the server runs, unless the lab closes and
-/// reopens them.
+/// Owns the node, its transport and its peer listener. They stay open while the server runs, unless the fault-injection
+/// lab closes and reopens them.
 /// </summary>
 internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open) : INodeHost
 {
     private volatile Parts? _parts;
 
-    /// <summary>Null on a node without a lab.</summary>
+    /// <summary>The fault-injection lab; null unless it is enabled.</summary>
     public FaultLab? Lab { get; init; }
 
     /// <summary>Serves other members' requests on the peer port. Set it before listening.</summary>
     public RequestDelegate MemberRoutes { get; set; } = PortFilter.NotServedAsync;
 
-    /// <summary>Whether there is a descriptor to spare for a connection of a peer. Set it before listening.</summary>
+    /// <summary>
+    /// Decides whether a file descriptor can be spared for an accepted peer connection. Set it before listening.
+    /// </summary>
     public Func<SafeHandle, bool> AdmitsPeer { get; set; } = _ => true;
 
     /// <summary>The current node, or the last one if it is closed.</summary>
@@ -35,7 +37,7 @@ internal sealed class NodeHost(ServerOptions options, Func<NodeHost.Parts> open)
     private Parts Current => _parts ?? throw new InvalidOperationException("The node was not opened.");
 
     /// <summary>Opens the data directory and starts the node, without listening for peers yet.</summary>
-    /// <exception cref="IOException">The directory is in use, foreign, or damaged.</exception>
+    /// <exception cref="IOException">The directory is in use, is damaged, or belongs to another node.</exception>
     public async Task OpenAsync(CancellationToken cancel) =>
         _parts = await Task.Run(open, cancel).ConfigureAwait(false);
 

@@ -33,7 +33,8 @@ internal sealed class PeerPortRoutes(ServerContext context, RouteTable routes, I
     {
         try
         {
-            // A linearizable read that also works under the CORRUPT alarm.
+            // Confirm that the membership is current. Listing the alarms is a linearizable read that, unlike a key
+            // read, also works under the CORRUPT alarm.
             await context.Gate.ForServer().AlarmsAsync(context.Gate.Timeout, http.RequestAborted).ConfigureAwait(false);
         }
         catch (KvorumException e)

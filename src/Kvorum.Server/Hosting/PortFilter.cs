@@ -8,20 +8,20 @@ namespace Kvorum.Server;
 internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
 {
     /// <summary>
-    /// The connection limit of a monitoring URL. It needs no credentials, so it must not use up the clients'
-    /// connections.
+    /// The connection limit of a monitoring URL. Anyone can connect there without credentials, so such connections must
+    /// not be able to exhaust the limit that clients share.
     /// </summary>
     public const int MonitoringConnectionsMax = 64;
 
     private int _connections;
 
-    /// <summary>Only the fixed routes of <see cref="RouteTable"/> are served.</summary>
+    /// <summary>Whether the URL serves only the health, metrics and version routes.</summary>
     public bool IsMonitoringOnly { get; private init; }
 
     /// <summary>Returns the filter for a URL; null if it serves everything.</summary>
     public static PortFilter? Of(Uri url, ClientPortOptions options)
     {
-        // Compare by reference, because different URLs with port 0 are equal.
+        // Compare by reference, because two URLs with port 0 can be equal and yet be bound to different ports.
         if (options.MetricsUrls.Contains(url, ReferenceEqualityComparer.Instance))
         {
             return new(servesGrpc: false, []) { IsMonitoringOnly = true };

@@ -69,7 +69,7 @@ public static class PortOwner
                 }
 
                 using var probe = SocketUrl.ForDialing(url).Socket;
-                probe.Bind(address); // Closing it deletes the file.
+                probe.Bind(address); // Disposing the probe socket deletes the file again.
             }
             catch (SocketException error)
             {
@@ -81,11 +81,12 @@ public static class PortOwner
 
     private static bool IsStale(Socket socket, EndPoint address, string path)
     {
-        // Opening a socket as a file fails with ERROR_CANT_ACCESS_FILE, EOPNOTSUPP or ENXIO, depending on the system.
+        // The error code that identifies a socket when it is opened as a file: ERROR_CANT_ACCESS_FILE on Windows,
+        // EOPNOTSUPP on macOS, ENXIO on Linux.
         var isSocket = OperatingSystem.IsWindows() ? unchecked((int)0x8007_0780) : OperatingSystem.IsMacOS() ? 102 : 6;
         try
         {
-            // On Windows, a non-blocking connect never completes at once.
+            // Use a blocking connect on Windows, where a non-blocking one never completes immediately.
             socket.Blocking = OperatingSystem.IsWindows();
             socket.Connect(address);
             return false;
@@ -114,8 +115,9 @@ public static class PortOwner
                 socket.DualMode = true; // Match the real listener.
             }
 
-            // Ignore a former process's connections in TIME_WAIT. Windows and macOS do so anyway, and there the option
-            // would let this socket share the port with a listener.
+            // On Linux, set ReuseAddress so that a former process's connections in TIME_WAIT do not make the port look
+            // busy. Windows and macOS ignore those anyway, and there the option would let this socket share the port
+            // with a listener.
             if (OperatingSystem.IsLinux())
             {
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
@@ -205,7 +207,7 @@ public static class PortOwner
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                // Another user's process, or one that has just ended.
+                // Skip a process that belongs to another user, or has just exited.
             }
         }
 

@@ -6,12 +6,12 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Wraps a logger factory so that ASP.NET Core logs only warnings and errors: its two lines per request would cost more
-/// than the request. Kestrel's rejections go to a <see cref="RefusalLog"/>.
+/// Wraps a logger factory so that ASP.NET Core logs only warnings and errors, because writing its two log lines per
+/// request would take longer than the request. Kestrel's rejections go to a <see cref="RefusalLog"/>.
 /// </summary>
 /// <remarks>
-/// The logger of those two lines is disabled entirely. While it is enabled at any level, every request allocates an
-/// activity and a scope.
+/// The log category of the per-request lines is disabled entirely. While it is enabled at any level, ASP.NET Core
+/// allocates an activity and a logging scope for every request.
 /// </remarks>
 internal sealed class QuietHostLoggers(ILoggerFactory inner) : ILoggerFactory
 {

@@ -81,7 +81,8 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
             .. OpenApiDocument.Routes(),
             .. LabRoutes.Routes(lab is null ? null : new(lab, new Origins(context), context.NewMemberClient())),
 
-            // GET and HEAD are served earlier; these rows give the other methods their Allow header.
+            // GET and HEAD of the monitoring routes are handled before the REST router. They are listed here only so
+            // that responses to other methods get an Allow header.
             .. MonitoringRoutes().Select(
                 route => new RestRoute(Verbs.Read, route.Path, Access.Open, (http, _) => route.Handler(http))),
         ];
@@ -112,7 +113,8 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
 
     private static Task CountAsync(HttpContext request, RequestDelegate next, RequestCounters counters)
     {
-        // HTTP/2 lacks this feature. There, flow control stalls an unread stream without affecting the others.
+        // Disconnect HTTP/1.1 clients that read too slowly. HTTP/2 lacks this feature and does not need it, because
+        // flow control stalls an unread stream without affecting the others.
         if (request.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = SlowestReader;
