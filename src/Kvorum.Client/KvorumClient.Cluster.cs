@@ -95,7 +95,8 @@ public sealed partial class KvorumClient
             string? token = null;
             try
             {
-                // Try Basic credentials first, because like the backup they need no quorum. Only etcd requires a token.
+                // Try Basic credentials first, because a login needs a quorum and a snapshot must work without one.
+                // Only etcd requires a token.
                 token = renewals == 0 && _invoker.Login.Basic is { } basic
                     ? basic
                     : await _invoker.Login.TokenAsync(endpoint, cancel).ConfigureAwait(false);
@@ -113,7 +114,8 @@ public sealed partial class KvorumClient
             }
             catch (CopyFailedException e)
             {
-                // The output failed, and another node's data would only be appended to the partial file.
+                // Writing to the output failed. Do not fail over: another node's data would be appended to the partial
+                // file.
                 throw e.Problem;
             }
             catch (GrpcException e) when (AuthErrors.RefusalOf(e.Message) is { } refusal)
@@ -175,7 +177,7 @@ public sealed partial class KvorumClient
         var done = 0L;
         var total = 0L;
         var revision = 0L;
-        V3.SnapshotResponse? last = null; // The checksum comes alone, in the last message.
+        V3.SnapshotResponse? last = null; // The last message contains only the checksum.
         while (await reader.ReadAsync(cancel).ConfigureAwait(false) is { } part)
         {
             if (last is not null)

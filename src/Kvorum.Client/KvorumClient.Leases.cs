@@ -6,7 +6,10 @@ namespace Kvorum.Client;
 /// <content>Leases, and watching.</content>
 public sealed partial class KvorumClient
 {
-    /// <summary>How long to use the fallback after the cluster has refused a put with a TTL as unsupported.</summary>
+    /// <summary>
+    /// After the cluster has refused a put with a TTL as unsupported, the client grants a separate lease for each such
+    /// put. It tries the single request again after this interval.
+    /// </summary>
     private static readonly TimeSpan TtlProbeInterval = TimeSpan.FromMinutes(1);
 
     private long _lackedTtlAt;
@@ -16,7 +19,7 @@ public sealed partial class KvorumClient
     /// How long the lease lasts without a renewal, rounded up to whole seconds. The cluster's minimum is about 1.5
     /// election timeouts.
     /// </param>
-    /// <param name="options">With <see cref="LeaseOptions"/>, the lease can end with the client.</param>
+    /// <param name="options">With <see cref="LeaseOptions"/>, disposing the client can also revoke the lease.</param>
     public Task<Lease> GrantLeaseAsync(TimeSpan ttl, CallOptions? options = null, CancellationToken cancel = default) =>
         _leases.GrantRenewedAsync(ttl, options, cancel);
 
@@ -110,7 +113,8 @@ public sealed partial class KvorumClient
         var lackedAt = Volatile.Read(ref _lackedTtlAt);
         if (lackedAt == 0 || Time.GetElapsedTime(lackedAt) >= TtlProbeInterval)
         {
-            // Set both Lease and IgnoreLease, so that a server which ignores the TTL metadata refuses the put.
+            // The TTL is sent as gRPC metadata. Also set both Lease and IgnoreLease, an invalid combination, so that a
+            // server which ignores the metadata refuses the put instead of storing a key that never expires.
             var request = new V3.PutRequest { Key = Messages.ToPb(key), Value = Messages.ToPb(value), Lease = 1 };
             request.IgnoreLease = true;
             try
@@ -138,7 +142,9 @@ public sealed partial class KvorumClient
         try
         {
             var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
-            var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0; // A retry's result may lack steps.
+
+            // Find the key's previous lease. The response to a retried transaction may lack the results of its steps.
+            var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0;
             await RevokeDetachedLeaseAsync(key, left, cancel).ConfigureAwait(false);
             return done.Revision;
         }

@@ -67,8 +67,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
     /// <summary>
     /// Fires when a response shows that the cluster was restored from a backup or replaced. Revisions read before then
-    /// cannot be compared with later ones, and writes may be undone. Take it before the reads that you keep; after it
-    /// has fired, the property returns a new token. An idle client notices at its next call.
+    /// cannot be compared with later ones, and writes may have been undone. Get the token before reading data that you
+    /// cache: after it has fired, the property returns a new token. An idle client detects the event at its next call.
     /// </summary>
     public CancellationToken ClusterReplaced => _invoker.History.Now.Replaced;
 
@@ -157,7 +157,7 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         return response.Header.Revision;
     }
 
-    /// <summary>Deletes a key. Completes when a majority of the nodes has that on disk.</summary>
+    /// <summary>Deletes a key. Completes when a majority of the nodes has the deletion on disk.</summary>
     /// <returns>Whether the key existed.</returns>
     public async Task<bool> DeleteAsync(Bytes key, CallOptions? options = null, CancellationToken cancel = default) =>
         await DeleteAsync(KeyRange.Of(Required(key)), options, cancel).ConfigureAwait(false) > 0;
@@ -196,14 +196,16 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             cancel);
 
     /// <summary>
-    /// Makes a later disposal of the client leave its held locks, leaderships and items to expire, because their work
-    /// may still be running. A host calls this for its registered clients when its shutdown times out.
+    /// Prevents a later disposal of the client from releasing its locks, leaderships and reserved queue items, because
+    /// the work that they protect may still be running. They expire with their leases instead. A .NET host calls this
+    /// for its registered clients when its shutdown times out.
     /// </summary>
     public void LeaveLocksToExpire() => _leases.LeaveLocksToExpire();
 
     /// <summary>
-    /// Ends calls and watches, gives up the client's locks, places in their queues and taken items, and closes all
-    /// connections. It waits at most a second for the cluster; what it could not give up then expires.
+    /// Cancels calls and watches, releases the client's locks and reserved queue items, withdraws its pending lock
+    /// requests, and closes all connections. It waits at most a second for the cluster. Anything not released by then
+    /// expires with its lease.
     /// </summary>
     public void Dispose()
     {
@@ -227,8 +229,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
     internal KvorumUnavailableException TimedOut(string message) => _invoker.TimedOut(message);
 
     /// <summary>
-    /// Reads a range in key order at one revision; only the first page has a count. The rest is streamed. A stream that
-    /// breaks is continued by a page, and then by another stream unless it delivered nothing.
+    /// Reads a range in key order at one revision. The first page is a unary read, and only it has a count. The rest of
+    /// the range is streamed. If the stream breaks, the next page is a unary read again, followed by a new stream. Once
+    /// a stream has delivered nothing, only unary reads are used.
     /// </summary>
     internal async IAsyncEnumerable<KeyPage> PagesAsync(
         KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken cancel)
@@ -239,7 +242,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
         options = options with { OnData = options.OnData ?? (static () => { }) };
         while (true)
         {
-            // A node keeps a page small only if it has no count.
+            // Request the page without a count, because a node applies its lower size limit for scans only to such
+            // pages.
             var uncounted = options with { Limit = Math.Min(left, ScanPageMax), SkipsCount = true };
             var page = await ListAsync(range, uncounted, cancel).ConfigureAwait(false);
             var needsCount = page.HasMore && !options.SkipsCount;
@@ -263,7 +267,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
                 continue;
             }
 
-            // A stream names its cluster only at its end, and the caller may have paused since the page.
+            // Check with a cheap read that the cluster was not replaced while the caller processed the page. The stream
+            // cannot show this in time, because only its last message has a header with the cluster id.
             await CountAsync(KeyRange.Of(range.From), options, cancel).ConfigureAwait(false);
             RequireSameCluster();
             mayStream = false;
@@ -295,7 +300,8 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
                 return false;
             }
 
-            range = range with { From = (byte[])[.. page.Items[^1].Key.Span, 0] }; // The first key that can follow.
+            // Append a zero byte to the last key, which gives the smallest key after it.
+            range = range with { From = (byte[])[.. page.Items[^1].Key.Span, 0] };
             return true;
         }
     }

@@ -143,7 +143,10 @@ public sealed class AuthClient
         where T : class, IMessage<T> =>
         _invoker.ReadAsync(new GrpcMethod<T>(EtcdMethods.Auth, method, parser), request, timeout: null, cancel);
 
-    /// <summary>Sends a change. All their responses consist of only a header, so one parser serves for all.</summary>
+    /// <summary>
+    /// Sends a request that changes authentication settings, users or roles. The responses to all such requests contain
+    /// only a header, so one parser can read them all.
+    /// </summary>
     private Task<AuthEnableResponse> ChangeAsync(string method, IMessage request, CancellationToken cancel) =>
         _invoker.RepeatableAsync<AuthEnableResponse>(
             new(EtcdMethods.Auth, method, AuthEnableResponse.Parser), request, timeout: null, cancel);

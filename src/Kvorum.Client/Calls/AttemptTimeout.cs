@@ -5,7 +5,10 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed class AttemptTimeout : IDisposable
 {
-    /// <summary>How much of a written request may still be in buffers: one flow-control window.</summary>
+    /// <summary>
+    /// The most bytes of a request that may still be in buffers after they were written: one HTTP/2 flow-control
+    /// window.
+    /// </summary>
     private const double BufferedBytesMax = 1 << 20;
 
     /// <summary>The assumed speed of a slow link: 4 Mbit/s.</summary>
@@ -43,8 +46,9 @@ internal sealed class AttemptTimeout : IDisposable
         : _limit + TimeSpan.FromSeconds(requestBytes / SlowBytesPerSecond);
 
     /// <summary>
-    /// Extends the timeout during an upload. A buffered write does not prove that the endpoint is alive, so the
-    /// allowance for buffered bytes leaves half of the remaining time to other endpoints.
+    /// Extends the timeout during an upload, and adds time for the bytes that may still be in buffers. A buffered write
+    /// does not prove that the endpoint is alive, so that addition stops at half of the call's remaining time, which
+    /// leaves time to try other endpoints.
     /// </summary>
     public void OnSending(int bytesSent)
     {

@@ -11,8 +11,9 @@ public static class BackgroundCalls
     internal static bool IsUntraced => Activity.Current is null && IsBackground.Value;
 
     /// <summary>
-    /// Leaves the current trace for the rest of the calling <c>async</c> method, and for the work that it starts. Their
-    /// calls have spans only below an activity that is started later. Call it only from an <c>async</c> method.
+    /// Detaches the rest of the calling <c>async</c> method, and any work that it starts, from the current trace.
+    /// Client calls in that code create spans only under an activity that is started afterwards. Call this only from an
+    /// <c>async</c> method.
     /// </summary>
     public static void Begin()
     {

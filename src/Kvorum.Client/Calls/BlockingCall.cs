@@ -16,7 +16,8 @@ namespace Kvorum.Client;
 internal static class BlockingCall
 {
     /// <summary>
-    /// The maximum frame size. All requests must fit one frame; the initial flow-control window holds about four.
+    /// The maximum size of an HTTP/2 frame. All requests of a call must fit in one frame. This class needs no flow
+    /// control, because the initial window is about four times as large.
     /// </summary>
     public const int FrameBytesMax = 16_384;
 

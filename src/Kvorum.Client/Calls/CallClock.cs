@@ -12,7 +12,8 @@ internal sealed class CallClock(TimeProvider time, TimeSpan limit, bool isDeadli
     public const int PartBytes = 16 * 1024;
 
     /// <summary>
-    /// The clock excludes only this many failed transfers, so that one which always fails is not retried forever.
+    /// The maximum number of failed transfers whose duration is excluded from the used time. Without this limit, a
+    /// transfer that always fails would be retried forever.
     /// </summary>
     public const int RepeatedTransfersMax = 2;
 

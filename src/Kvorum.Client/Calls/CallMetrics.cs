@@ -3,7 +3,9 @@ using System.Diagnostics.Metrics;
 
 namespace Kvorum.Client;
 
-/// <summary>The duration of a call with all its attempts, by OpenTelemetry's database conventions.</summary>
+/// <summary>
+/// Records the duration of each call, including all its attempts, following OpenTelemetry's database conventions.
+/// </summary>
 internal static class CallMetrics
 {
     private static readonly Meter Meter = new("Kvorum.Client");

@@ -4,14 +4,17 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Client;
 
 /// <summary>
-/// The span of a call with all its attempts, by OpenTelemetry's database conventions. It holds no keys, values or
-/// credentials.
+/// Creates one span per call, covering all its attempts, following OpenTelemetry's database conventions. Spans contain
+/// no keys, values or credentials.
 /// </summary>
 internal static class CallSpans
 {
     private static readonly ActivitySource Source = new("Kvorum.Client");
 
-    /// <summary>The span's name and the rpc attributes are released, and stay beside the database attributes.</summary>
+    /// <summary>
+    /// Starts the span of a call. The span's name and the <c>rpc.*</c> attributes are kept in addition to the
+    /// <c>db.*</c> attributes, for compatibility with released versions.
+    /// </summary>
     public static Activity? Start(string service, string method) => Source.HasListeners() && !BackgroundCalls.IsUntraced
         ? Source.StartActivity(
             method, ActivityKind.Client, default(ActivityContext),
@@ -50,8 +53,8 @@ internal static class CallSpans
     }
 
     /// <summary>
-    /// Sends the call's span, or else a recorded span of the program, as W3C Trace Context. Baggage is the program's
-    /// own data, and stays behind.
+    /// Adds W3C Trace Context headers for the call's span or, if the call has none, for the application's current span
+    /// if that is recorded. Baggage is not sent, because it is the application's own data.
     /// </summary>
     public static void Propagate(HttpRequestMessage request)
     {
@@ -65,7 +68,8 @@ internal static class CallSpans
         }
         else if (BackgroundCalls.IsUntraced)
         {
-            // A node starts a trace for a request without a parent, but by default follows an unsampled parent.
+            // Send an unsampled parent, so that the node does not trace this background call. A node starts its own
+            // trace for a request without a parent, but by default follows the parent's sampling decision.
             request.Headers.TryAddWithoutValidation(
                 TraceHeaders.Parent, $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-00");
         }

@@ -69,7 +69,7 @@ internal sealed class ClusterHistory(ILogger logger)
         {
             if (sent.Replaced.IsCancellationRequested)
             {
-                return; // It may be a late response of the former cluster.
+                return; // Ignore the response, which may be a late one from the former cluster.
             }
 
             evidence = _cluster != 0 && cluster != 0 && cluster != _cluster && !hints.Continues(_cluster, _revision)
@@ -103,9 +103,9 @@ internal sealed class ClusterHistory(ILogger logger)
     }
 
     /// <summary>
-    /// Whether the members have kept ids but all have new data directories, as when a cluster is recreated with the
-    /// same settings. A rolling replacement of members or disks instead leaves some member unchanged, or changes the
-    /// ids.
+    /// Whether no member has the same data directory as before, although at least one member id is the same. This
+    /// happens when a cluster is recreated with the same settings. A rolling replacement of members or disks instead
+    /// leaves some member unchanged, or changes the ids.
     /// </summary>
     private static bool AreAllReplaced(string? before, string? now)
     {

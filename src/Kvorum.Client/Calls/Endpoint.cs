@@ -80,7 +80,9 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     public bool IsEtcd => _isEtcd;
 
-    /// <summary>Whether the endpoint has never responded, and the cause was identified.</summary>
+    /// <summary>
+    /// Whether the endpoint has never responded, and a configuration mistake was identified as the cause.
+    /// </summary>
     public bool IsDiagnosed => _diagnose is not null && _cause is not null;
 
     /// <summary>The timestamp of the last failed attempt; null if there was none.</summary>
@@ -98,7 +100,7 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>Makes one attempt at a unary gRPC call.</summary>
     /// <param name="body">The request, framed as a gRPC message.</param>
-    /// <param name="stamp">Makes a write take effect once; null for a read.</param>
+    /// <param name="stamp">The session and sequence number that deduplicate a write; null for none.</param>
     /// <param name="limit">How long this attempt may take.</param>
     /// <param name="onLeader">Receives the leader's URL if the leader is another node.</param>
     /// <param name="clock">Lets the timeout be extended while a large message is transferred.</param>
@@ -114,8 +116,8 @@ internal sealed class Endpoint : IDisposable
             using var request = Request(method.Path, content);
             if (timeout.ForServer(body.Length) is { } allowed && !(_isEtcd && method.Path == EtcdMethods.Range.Path))
             {
-                // Range reads on etcd get no timeout, because it would abort a large response. etcd still notices a
-                // cancellation.
+                // Send the timeout, except with a range read on etcd, where it would abort a large response. etcd still
+                // stops such a read when the client cancels it.
                 request.Headers.TryAddWithoutValidation(GrpcText.TimeoutHeader, GrpcText.FormatTimeout(allowed));
             }
 
@@ -144,7 +146,7 @@ internal sealed class Endpoint : IDisposable
             var responseMessage = await reader.ReadAsync(token).ConfigureAwait(false);
             while (await reader.ReadAsync(token).ConfigureAwait(false) is not null)
             {
-                // The status comes after the last message.
+                // Read to the end of the stream, because the status follows the last message.
             }
 
             if (response.Headers.TryGetValues(KvorumMetadata.Leader, out var leaders))
@@ -245,7 +247,9 @@ internal sealed class Endpoint : IDisposable
             },
         });
 
-    /// <summary>Finds out whether this is etcd, unless a response has shown it.</summary>
+    /// <summary>
+    /// Sends a health check to find out whether the server is etcd, unless an earlier response has already shown that.
+    /// </summary>
     private async Task IdentifyAsync(CancellationToken cancel)
     {
         if (!_hasResponded)
@@ -262,13 +266,14 @@ internal sealed class Endpoint : IDisposable
     {
         if (authorization?.StartsWith("Basic ", StringComparison.Ordinal) == true)
         {
-            // Never send the password to etcd, which logs every rejected token. It rejects the stand-in, and the caller
-            // then logs in.
+            // Never send the password to etcd, which logs every token that it rejects. Send a dummy value instead: etcd
+            // rejects it, and the caller then logs in.
             await IdentifyAsync(cancel).ConfigureAwait(false);
             authorization = _isEtcd ? "password-withheld" : authorization;
         }
 
-        // Omit the placeholder, because etcd 3.4 verifies a token even while authentication is off.
+        // Do not send the placeholder token to etcd, because etcd 3.4 verifies a token even while authentication is
+        // off.
         authorization = _isEtcd && authorization == Login.Placeholder ? null : authorization;
         var response = await ExchangeAsync(request, authorization, cancel).ConfigureAwait(false);
         _isEtcd = !response.Headers.NonValidated.Contains("date");
@@ -412,7 +417,8 @@ internal sealed class Endpoint : IDisposable
                 await socket.ConnectAsync(_address, Url.Port, cancel).ConfigureAwait(false);
             }
 
-            // Throws after a reset. The HTTP handler reads this property too, but would not wrap the exception.
+            // Reading RemoteEndPoint throws if the connection was already reset. Trigger that here, because the HTTP
+            // handler reads the property too, but would not wrap the exception in an HttpRequestException.
             _ = socket.RemoteEndPoint;
             LimitUnsentBytes(socket);
             return new NetworkStream(socket, ownsSocket: true);

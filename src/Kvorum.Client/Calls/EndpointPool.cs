@@ -48,8 +48,8 @@ internal sealed class EndpointPool : IDisposable
     public Endpoint[] Known => _endpoints;
 
     /// <summary>
-    /// Returns the current endpoints (at least one), after a DNS lookup if they are stale. A call keeps its initial
-    /// list.
+    /// Returns the current endpoints (at least one), after a DNS lookup if they are stale. A call uses the same list
+    /// for all its attempts.
     /// </summary>
     /// <exception cref="KvorumUnavailableException">No name resolves, and none did before.</exception>
     /// <exception cref="ObjectDisposedException">The client was disposed during a lookup.</exception>

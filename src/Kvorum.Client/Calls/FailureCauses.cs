@@ -2,7 +2,10 @@ using System.Security.Authentication;
 
 namespace Kvorum.Client;
 
-/// <summary>The causes of a failure that callers act on. A call collects those of all its endpoints.</summary>
+/// <summary>
+/// The causes of a failure that calling code needs to distinguish. A failed call combines the causes from all the
+/// endpoints that it tried.
+/// </summary>
 [Flags]
 internal enum FailureCauses
 {
@@ -25,7 +28,10 @@ internal enum FailureCauses
     TooLarge = 32,
     LeaseExists = 64,
 
-    /// <summary>The server is etcd, an older node or in a cluster below version 5: a put cannot carry a TTL.</summary>
+    /// <summary>
+    /// The server does not support a put with a TTL: it is etcd or an older Kvorum node, or the cluster version is
+    /// below 5.
+    /// </summary>
     TtlUnsupported = 128,
     QuotaExceeded = 256,
 

@@ -11,6 +11,9 @@ internal sealed record GrpcMethod<TResponse>(string Service, string Name, Messag
     /// <summary>Metadata that is sent with the request.</summary>
     public (string Key, string Value)? Metadata { get; init; }
 
-    /// <summary>Whether each attempt is a <see cref="HedgedAttempt"/>.</summary>
+    /// <summary>
+    /// Whether an attempt is also sent to the other endpoints if the first is slow to respond; see
+    /// <see cref="HedgedAttempt"/>.
+    /// </summary>
     public bool IsHedged { get; init; }
 }

@@ -3,16 +3,20 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Client;
 
 /// <summary>
-/// An attempt that also goes to the other endpoints while the first is silent. Unlike a shorter timeout, this still
-/// lets a distant endpoint respond. The request must be idempotent.
+/// Sends a request to one endpoint, and also to all the others if the first has not responded after a short delay.
+/// Unlike a shorter timeout, this still accepts the late response of a distant endpoint. The request must be
+/// idempotent.
 /// </summary>
 internal static class HedgedAttempt
 {
-    /// <summary>This leaves the other endpoints most of the shortest wait for a lock, which is one second.</summary>
+    /// <summary>
+    /// How long to wait for the first endpoint before also trying the others. Acquiring a lock is allowed at least one
+    /// second, so this leaves the others most of that time.
+    /// </summary>
     public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(400);
 
     /// <param name="ask">Makes one attempt at the endpoint with this index.</param>
-    /// <returns>Another endpoint's earlier success, or else the first endpoint's result.</returns>
+    /// <returns>The first endpoint's result, unless another endpoint succeeds before it arrives.</returns>
     public static async Task<(int Endpoint, Attempt<T> Attempt)> RunAsync<T>(
         int first, int endpointCount, Func<int, CancellationToken, Task<Attempt<T>>> ask, TimeProvider time,
         CancellationToken cancel)
@@ -37,7 +41,8 @@ internal static class HedgedAttempt
                     return (first, mayBeApplied ? attempt with { Outcome = AttemptOutcome.Unknown } : attempt);
                 }
 
-                // Another endpoint's refusal counts only if it shows that a copy of the request was applied.
+                // Ignore an error from one of the other endpoints, except "lease already exists", which shows that a
+                // copy of the request was applied.
                 var hedge = others.Find(other => other.Task == done);
                 if (isAnswered && (attempt.Code is GrpcStatusCode.Ok
                     || RetryingInvoker.Refusal(attempt.Code, attempt.Problem).Causes is FailureCauses.LeaseExists))

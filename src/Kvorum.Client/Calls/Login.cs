@@ -31,7 +31,10 @@ internal sealed class Login(KvorumClientOptions options)
 
     private readonly ILogger _logger = options.Loggers.CreateLogger("Kvorum.Client");
 
-    /// <summary>One login at a time per endpoint, so that a stalled node delays no login at another.</summary>
+    /// <summary>
+    /// One semaphore per endpoint, which allows one login at a time there. A stalled node therefore does not delay
+    /// logins at other nodes.
+    /// </summary>
     private readonly ConditionalWeakTable<Endpoint, SemaphoreSlim> _turns = [];
 
     private string? _token = options.Token;
@@ -39,8 +42,8 @@ internal sealed class Login(KvorumClientOptions options)
     private volatile Refusal? _reported;
 
     /// <summary>
-    /// When a blocking login last failed, per endpoint. The cause is unknown, so the failure does not affect other
-    /// calls.
+    /// When <see cref="TryLogInBlocking"/> last failed, per endpoint. It cannot tell a wrong password from an
+    /// unavailable node, so its failures are recorded separately and do not affect other calls.
     /// </summary>
     private readonly ConditionalWeakTable<Endpoint, StrongBox<long>> _failedAt = [];
 
@@ -52,7 +55,8 @@ internal sealed class Login(KvorumClientOptions options)
 
     /// <summary>Makes an attempt with a token, and repeats it with a new one if the node rejects the token.</summary>
     /// <param name="isLocal">
-    /// Whether the request needs no quorum. It then tries Basic credentials, because a login needs one.
+    /// Whether one node can serve the request without a quorum. If so, and there is no token yet, Basic credentials are
+    /// tried first, because a login would need a quorum.
     /// </param>
     /// <param name="send">Takes the authorization header and the time that is left.</param>
     public Task<Attempt<T>> AttemptAsync<T>(
@@ -107,7 +111,9 @@ internal sealed class Login(KvorumClientOptions options)
         return true;
     }
 
-    /// <summary>Discards a token that this error rejects, unless another call has replaced it already.</summary>
+    /// <summary>
+    /// Discards the token if the error shows that it was rejected, unless another call has already replaced it.
+    /// </summary>
     /// <returns>Whether a new login may help.</returns>
     public bool TryDiscard(string? token, string error)
     {

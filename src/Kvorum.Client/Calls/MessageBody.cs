@@ -21,7 +21,7 @@ internal sealed class MessageBody : HttpContent
         return output.WrittenSpan.ToArray();
     }
 
-    /// <summary>Sends one message; one caller at a time.</summary>
+    /// <summary>Sends one message. Must not be called concurrently.</summary>
     public async Task WriteAsync(IMessage message, CancellationToken cancel)
     {
         var stream = await _stream.Task.WaitAsync(cancel).ConfigureAwait(false);
@@ -38,7 +38,7 @@ internal sealed class MessageBody : HttpContent
     protected override async Task SerializeToStreamAsync(
         Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
-        await stream.FlushAsync(cancellationToken).ConfigureAwait(false); // So that the headers leave at once.
+        await stream.FlushAsync(cancellationToken).ConfigureAwait(false); // Flush to send the request headers at once.
         _stream.TrySetResult(stream);
         await _end.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }

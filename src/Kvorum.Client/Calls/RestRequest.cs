@@ -6,10 +6,14 @@ namespace Kvorum.Client;
 /// <summary>A request to Kvorum's HTTP API, for features that etcd's API lacks.</summary>
 internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonNode? Body = null)
 {
-    /// <summary>Marks a write, and keeps a retry from applying it twice.</summary>
+    /// <summary>
+    /// The key with which nodes deduplicate retries of a write. A request that has one is treated as a write.
+    /// </summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>Nodes do not deduplicate this write, so it is not sent again once it may have been applied.</summary>
+    /// <summary>
+    /// Whether the write must not be retried once it may have been applied, because nodes do not deduplicate it.
+    /// </summary>
     public bool IsSentOnce { get; init; }
 
     /// <summary>A binary body, in place of <see cref="Body"/>.</summary>
@@ -22,7 +26,8 @@ internal sealed record RestRequest(HttpMethod Method, string PathAndQuery, JsonN
 
     public HttpRequestMessage ToMessage(Uri endpoint)
     {
-        // A segment such as ".." is a name and must reach the node unchanged.
+        // Disable URL canonicalization, because a path segment such as ".." is part of a name and must reach the node
+        // unchanged.
         var verbatim = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
         var url = new Uri(endpoint.GetLeftPart(UriPartial.Authority) + PathAndQuery, verbatim);
         var message = new HttpRequestMessage(Method, url)

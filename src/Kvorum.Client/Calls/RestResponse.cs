@@ -10,7 +10,7 @@ internal sealed record RestResponse(int Status, byte[] Body)
 
     private const int PlainErrorBytesMax = 400;
 
-    /// <summary>An earlier attempt of the same write may have been applied.</summary>
+    /// <summary>Whether an earlier attempt of the same write may have been applied.</summary>
     public bool IsRepeated { get; init; }
 
     public bool IsSuccess => Status is >= 200 and <= 299;
@@ -42,7 +42,8 @@ internal sealed record RestResponse(int Status, byte[] Body)
         ? AttemptOutcome.Answered
         : Field("outcome") switch
         {
-            "no-effect" when Status == 507 => AttemptOutcome.Answered, // The quota is the same on every node.
+            // An exceeded storage quota is final, because every other node would refuse the request too.
+            "no-effect" when Status == 507 => AttemptOutcome.Answered,
             "no-effect" or "not-proposed" => AttemptOutcome.NoEffect,
             _ => AttemptOutcome.Unknown,
         };

@@ -26,7 +26,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     private LeaseGuard? _leases;
     private EndpointPool? _pool;
 
-    /// <summary>The call of the last attempt, if that failed.</summary>
+    /// <summary>The call that made the most recent failed attempt; null once a later gRPC attempt succeeds.</summary>
     private volatile Call? _failing;
 
     public EndpointPool Pool => _pool ?? LazyInitializer.EnsureInitialized(ref _pool, () => new(options, Closed));
@@ -38,7 +38,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// <summary>Fires when the client's disposal begins.</summary>
     public CancellationToken Closing => _closing.Token;
 
-    /// <summary>Fires when the disposal no longer waits for the cluster.</summary>
+    /// <summary>Fires at the end of the client's disposal, when it stops waiting for the cluster.</summary>
     public CancellationToken Closed => _closed.Token;
 
     public TimeProvider Time => options.Time;
@@ -73,7 +73,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         where TResponse : class, IMessage<TResponse> =>
         RunAsync(method, request, isWrite: true, isStamped: false, ClockOf(timeout), Closed, CancellationToken.None);
 
-    /// <summary>Returns the first final response, which may be an error; access errors throw.</summary>
+    /// <summary>
+    /// Sends an HTTP request with failover, and returns the first response that is not retryable, which may be an
+    /// error. Throws if authentication fails or permission is denied.
+    /// </summary>
     public async Task<RestResponse> SendAsync(RestRequest request, CancellationToken cancel)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancel, Closing);
@@ -94,17 +97,18 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// <summary>Creates the exception for a caller that stops waiting, with the latest attempts' errors.</summary>
     public KvorumUnavailableException TimedOut(string message) => _failing?.Unavailable(message) ?? new(message);
 
-    /// <summary>Ends all calls but those of <see cref="UntilClosedAsync"/>.</summary>
+    /// <summary>Cancels all calls except those made with <see cref="UntilClosedAsync"/>.</summary>
     public void BeginClosing() => _closing.Cancel();
 
     public void Dispose()
     {
-        _closing.Cancel(); // Not disposed: watches and leases may still look at them.
+        // The token sources are not disposed, because watches and leases may still read their tokens.
+        _closing.Cancel();
         _closed.Cancel();
         Pool.Dispose();
     }
 
-    /// <summary>The exception for a refusal.</summary>
+    /// <summary>Converts a non-retryable gRPC error to the matching exception.</summary>
     public static KvorumClientException Refusal(GrpcStatusCode code, string detail)
     {
         return code switch
@@ -156,7 +160,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
                     throw call.Failover.MayBeApplied ? call.Unknown(refusal) : refusal;
                 }
 
-                // 422: the idempotency key seems reused, because authentication was switched between the attempts.
+                // Status 422 means that the idempotency key was used for another request. On a retry this happens if
+                // authentication was enabled or disabled between the attempts, so the outcome is unknown.
                 return response.Status == 422 && call.Failover.MayBeApplied
                     ? throw call.Unknown()
                     : response with { IsRepeated = call.Failover.MayBeApplied };
@@ -234,8 +239,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     }
 
     /// <summary>
-    /// Opens a session with an empty transaction, and returns the stamp for its first write. If the cluster evicts the
-    /// session, it then refuses a retry of that write instead of applying it again.
+    /// Opens a session with an empty transaction, and returns the stamp for its first real write. That write therefore
+    /// does not have sequence number 1, so if the cluster evicts the session, it refuses a retry of the write instead
+    /// of opening the session anew and applying the write twice.
     /// </summary>
     private async Task<SessionStamp> OpenSessionAsync(Call call)
     {
@@ -254,7 +260,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     {
         var endpoints = await Pool.EndpointsAsync(call.Clock.Limit, call.Cancel).ConfigureAwait(false);
         call.Begin(endpoints, Pool.Preferred);
-        var sent = History.Now; // Before the first attempt, whose recorded revision a retry returns.
+
+        // Read the highest seen revision before the first attempt. A deduplicated retry returns the first attempt's
+        // revision, which would look like a rollback if compared with a later value.
+        var sent = History.Now;
         while (true)
         {
             var step = await NextAsync(call).ConfigureAwait(false);
@@ -299,8 +308,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
                     _sessions.Return(stamp);
                 }
 
-                // These refusals say nothing about an earlier attempt: room and permissions change, a session does
-                // not recognize a retry once authentication is switched, and changes of users and roles have none.
+                // Some refusals of a retry do not prove that an earlier attempt was not applied. Free space and
+                // permissions may have changed in between. A session does not recognize a retry after authentication
+                // was enabled or disabled. Changes to users and roles use no session.
                 var refusal = Refusal(attempt.Code, attempt.Problem);
                 var isInconclusive = attempt.Code is GrpcStatusCode.ResourceExhausted
                     || refusal is KvorumRefusedException { IsAccessError: true }
@@ -312,7 +322,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         }
     }
 
-    /// <returns>The result of one attempt, the endpoint that it came from, and any leader that was named.</returns>
+    /// <returns>
+    /// The endpoint that the result came from, the result of the attempt, and the leader's URL if a response reported
+    /// it.
+    /// </returns>
     private async Task<(int Endpoint, Attempt<TResponse> Attempt, string? Leader)> AskAsync<TResponse>(
         Call call, FailoverStep step, GrpcMethod<TResponse> method, byte[] body)
         where TResponse : class, IMessage<TResponse>
@@ -346,7 +359,7 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
     /// node rejects sequence number 0, whereas etcd ignores it and would apply the write twice.
     /// </summary>
     /// <returns>False if the endpoint failed.</returns>
-    /// <exception cref="KvorumOutcomeUnknownException">It ignores stamps, or refuses the caller.</exception>
+    /// <exception cref="KvorumOutcomeUnknownException">The endpoint ignores stamps, or refuses the caller.</exception>
     private async Task<bool> DeduplicatesAsync(Call call, FailoverStep step)
     {
         var endpoint = call.Endpoints[step.Endpoint];
@@ -367,7 +380,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             : throw call.Unknown(probe.Response is null ? Refusal(probe.Code, probe.Problem) : null);
     }
 
-    /// <summary>A write to etcd cannot be retried after a timeout, so it gets all the remaining time.</summary>
+    /// <summary>
+    /// Returns an attempt's timeout. A write to etcd gets all the remaining time, because it cannot be retried safely
+    /// after a timeout.
+    /// </summary>
     private static TimeSpan LimitOf(Call call, FailoverStep step)
     {
         var left = TimeSpan.FromTicks(Math.Max(Failover.AttemptMin.Ticks, call.Clock.Left.Ticks));
@@ -431,7 +447,10 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
         if (attempt.IsTimedOut && call.Clock.Used >= call.Clock.Limit)
         {
             call.IsOver = true;
-            Pool.Prefer(endpoint + 1); // Or calls with a short timeout would never reach the others.
+
+            // Start the next call at the next endpoint. Otherwise calls with a short timeout would always time out on
+            // this one, and never try the others.
+            Pool.Prefer(endpoint + 1);
         }
     }
 
@@ -446,10 +465,12 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         public bool IsWrite => isWrite;
 
-        /// <summary>One node can serve it without a quorum.</summary>
+        /// <summary>Whether one node can serve the call without a quorum.</summary>
         public bool IsLocal { get; init; }
 
-        /// <summary>Its response has a revision at least as high as any that was seen before it began.</summary>
+        /// <summary>
+        /// Whether the response's revision must be at least as high as any that was seen before the call began.
+        /// </summary>
         public bool IsLinearizable { get; init; }
 
         public bool NeedsQuorum => isWrite || IsLinearizable || Stamp is not null;
@@ -464,7 +485,9 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
 
         public CallClock Clock => clock;
 
-        /// <summary>A silent endpoint has used up the time, so the rest of the round is not asked.</summary>
+        /// <summary>
+        /// Whether an unresponsive endpoint has used up the call's time, so that no further endpoint is tried.
+        /// </summary>
         public bool IsOver { get; set; }
 
         public CancellationToken Cancel => cancel;
@@ -487,7 +510,8 @@ internal sealed class RetryingInvoker(KvorumClientOptions options) : IDisposable
             var known = _problems[endpoint].Causes;
             var isKnown = known is FailureCauses.NotANode && causes is FailureCauses.None;
 
-            // The last attempt may end before the same answer arrives again. A node even delays repeated refusals.
+            // Do not let a timeout replace a persistent cause. The last attempt may have timed out just before the same
+            // error arrived again, especially because a node delays repeated refusals.
             var isLasting = known is FailureCauses.QuotaExceeded or FailureCauses.NotANode
                 or FailureCauses.UntrustedIssuer or FailureCauses.NodeDidNotStart;
             if (!(isTimedOut && isLasting))

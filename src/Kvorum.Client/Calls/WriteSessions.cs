@@ -46,7 +46,8 @@ internal sealed class WriteSessions
     {
         while (TryTake(out _))
         {
-            // A session that is returned concurrently may stay, because the cluster has just accepted it.
+            // Pop until the stack is empty. A session that is returned concurrently may remain, which is harmless,
+            // because the cluster has just accepted it.
         }
     }
 

@@ -26,7 +26,8 @@ public enum ClusterAlarmKind
 public readonly record struct SnapshotProgress(long BytesDone, long BytesTotal)
 {
     /// <summary>
-    /// The snapshot has all keys and leases but no old revisions, because long lists made them too large.
+    /// Whether the snapshot has all keys and leases but no old revisions. A node omits them if the old versions of long
+    /// lists would take too much space in etcd's format.
     /// </summary>
     public bool OmitsHistory { get; init; }
 }

@@ -4,13 +4,19 @@ using System.Text.Json;
 
 namespace Kvorum.Client;
 
-/// <summary>Compares every member of a value with its copy's, including those that the value check trusts.</summary>
+/// <summary>
+/// Finds the members of a value that differ after a serialization round trip. It compares all members, including those
+/// that the check for lost data assumes to be restored.
+/// </summary>
 internal static class ChangedMembers
 {
-    /// <summary>Private state that is nested more deeply counts as changed.</summary>
+    /// <summary>How deeply private fields are compared. Anything nested more deeply is treated as changed.</summary>
     private const int StateDepthMax = 6;
 
-    /// <param name="recordAgain">Records the copy again, which reveals members that change by themselves.</param>
+    /// <param name="recordAgain">
+    /// Serializes the deserialized copy a second time. Members that differ between the two runs, such as the current
+    /// time, are not reported.
+    /// </param>
     /// <returns>The paths of the outermost members that differ, without dictionary keys and array indexes.</returns>
     public static string[] Find(JsonRecording value, JsonRecording copy, Func<JsonRecording> recordAgain)
     {
@@ -23,7 +29,8 @@ internal static class ChangedMembers
         var copies = copy.Reads.ToLookup(read => read.Name, read => read.ComputedFrom);
         var names = owners.Concat(copies).Select(member => member.Key).ToHashSet();
 
-        // A computed property whose private inputs were restored follows the clock, or ignored or compared members.
+        // Skip a computed property if its object's private fields were restored. It can then differ only because it
+        // depends on the clock, on ignored members, or on members that are compared themselves.
         var exempt = names.Where(name => owners[name].Zip(copies[name], HaveSamePrivateState).All(isSame => isSame))
             .Concat(value.OmittedFields).Concat(copy.OmittedFields).ToHashSet();
         var changed = Differences(value, copy, names, exempt);
@@ -40,7 +47,8 @@ internal static class ChangedMembers
     private static HashSet<string> Differences(
         JsonRecording one, JsonRecording other, HashSet<string> names, HashSet<string> exempt)
     {
-        // Elements are counted, so that neither escapes nor a hash table's order matter.
+        // Compare the documents as multisets of parsed elements, so that neither JSON escaping nor the order of a hash
+        // table's items matters.
         var counts = new Dictionary<(string Member, string Path, JsonValueKind Kind, string Text), int>();
         JsonDocumentOptions options = new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip };
         using var first = JsonDocument.Parse(one.Whole, options);

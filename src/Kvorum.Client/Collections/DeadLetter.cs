@@ -19,15 +19,15 @@ public sealed class DeadLetter<T>
         }
     }
 
-    /// <summary>Its key in the cluster, under <c>NAME/dead/</c>. Deleting the key discards the item.</summary>
+    /// <summary>The item's key in the cluster, under <c>NAME/dead/</c>. Deleting the key discards the item.</summary>
     public Bytes Key => Stored.Key;
 
     /// <exception cref="KvorumUnreadableValueException">
     /// The item cannot be deserialized. It can still be requeued.
     /// </exception>
-    public T Value => _failure is null ? _value! : throw _failure; // Without a failure, it was decoded.
+    public T Value => _failure is null ? _value! : throw _failure; // _value is set unless decoding failed.
 
-    /// <summary>The number of its attempts; null if a consumer of release 0.4 made it a dead letter.</summary>
+    /// <summary>How often the item was attempted; null if a consumer of release 0.4 made it a dead letter.</summary>
     public long? Attempts => QueueId.DeadAttemptsOf(Key.Span);
 
     internal KeyValue Stored { get; }

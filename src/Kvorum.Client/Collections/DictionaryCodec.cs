@@ -33,7 +33,7 @@ internal sealed class DictionaryCodec<TValue>
     /// <summary>The range that holds the dictionary's keys.</summary>
     public KeyRange Range { get; }
 
-    /// <summary>The key in the cluster.</summary>
+    /// <summary>Converts a dictionary key to the full key in the cluster, <c>NAME/KEY</c>.</summary>
     public Bytes KeyOf(string key)
     {
         ArgumentException.ThrowIfNullOrEmpty(key);
@@ -58,7 +58,7 @@ internal sealed class DictionaryCodec<TValue>
 
     public Bytes Encode(TValue value) => _values.Encode(value);
 
-    /// <exception cref="KvorumUnreadableValueException">The serializer did not understand it.</exception>
+    /// <exception cref="KvorumUnreadableValueException">The value cannot be deserialized.</exception>
     public StoredValue<TValue> Decode(KeyValue found) => TryDecode(found, out var problem)
         ?? throw new UnreadableValue(found.Key, found.ModRevision, problem?.Message ?? "").ToException(problem);
 
@@ -72,7 +72,7 @@ internal sealed class DictionaryCodec<TValue>
         }
         catch (Exception e)
         {
-            problem = e; // One unreadable value must not stop the copy from updating.
+            problem = e; // One unreadable value must not stop the dictionary's local copy from updating.
             return null;
         }
     }

@@ -41,13 +41,15 @@ internal sealed class DictionaryCopy<TValue>
     private int _leftInARow;
     private int _failedReads;
 
-    /// <summary>Since the copy last changed, how often a watch broke while it received a large change.</summary>
+    /// <summary>
+    /// How many times a watch has disconnected partway through a large change since the copy last changed.
+    /// </summary>
     private int _brokenTransfers;
 
-    /// <summary>A part of a large change has arrived, but not the whole.</summary>
+    /// <summary>Whether a large change has started to arrive and is not yet complete.</summary>
     private volatile bool _isReceiving;
 
-    /// <summary>When entries or changes last arrived, or a part of a large one.</summary>
+    /// <summary>When data last arrived: a page of entries, a batch of changes, or part of a large message.</summary>
     private long _receivedAt;
 
     public DictionaryCopy(KvorumClient client, DictionaryCodec<TValue> codec)
@@ -61,19 +63,19 @@ internal sealed class DictionaryCopy<TValue>
 
     public bool IsCurrent => _connection is { Watcher.IsCurrent: true };
 
-    /// <summary>Completes when the watch has caught up for the first time, or never will.</summary>
+    /// <summary>Completes when the watch has caught up for the first time, or the copy has stopped updating.</summary>
     public Task Followed => _followed.Task;
 
     private TimeProvider Time => _client.Options.Time;
 
     /// <summary>
-    /// How long a watch may be silent. It doubles with each abandoned watch, because a node may be slow to find the
-    /// events.
+    /// How long a watch may deliver nothing before it is restarted. The timeout doubles with each consecutive restart,
+    /// because a node may simply be slow to find the events.
     /// </summary>
     private TimeSpan SilenceTimeout =>
         SilenceMax * (1 << Math.Min(Volatile.Read(ref _leftInARow), PatienceDoublingsMax));
 
-    /// <summary>Reads the whole dictionary as it is at one revision, and makes that the copy.</summary>
+    /// <summary>Reads the entire dictionary at one revision, and replaces the local copy with the result.</summary>
     /// <exception cref="KvorumCompactedException">A compaction interrupted each of ten attempts.</exception>
     public async Task ReadAsync(CancellationToken cancel)
     {
@@ -139,13 +141,15 @@ internal sealed class DictionaryCopy<TValue>
     }
 
     /// <summary>
-    /// Waits until the copy is at a revision that some node is known to have. A watch that stays silent is begun anew
-    /// at another node.
+    /// Waits until the copy reaches a revision that some node is known to have. If the watch delivers nothing for too
+    /// long, it is restarted, usually on another node.
     /// </summary>
     /// <param name="hasEvent">
-    /// The revision changed the dictionary, so the watch delivers it without a progress request.
+    /// Whether the revision changed the dictionary, so that the watch delivers it without a progress request.
     /// </param>
-    /// <param name="limit">How long to wait while no data arrives, or in all if transfers are failing.</param>
+    /// <param name="limit">
+    /// How long to wait without receiving data. If reloads or transfers are failing, it limits the total wait instead.
+    /// </param>
     /// <returns>False if the copy did not reach the revision in time, or has stopped updating.</returns>
     public async Task<bool> ReachAsync(long revision, bool hasEvent, TimeSpan limit, CancellationToken cancel)
     {
@@ -157,7 +161,8 @@ internal sealed class DictionaryCopy<TValue>
         var pause = hasEvent ? EventWait : FirstAskPause;
         while (!reached.IsCompleted)
         {
-            // Data is no sign of progress if reloads fail or a change keeps breaking off: both repeat without end.
+            // Incoming data normally extends the wait. It does not if a reload has failed or a large change keeps being
+            // interrupted, because those retries could deliver data forever without making progress.
             var hasFailed = Volatile.Read(ref _failedReads) != failedReads
                 || Volatile.Read(ref _brokenTransfers) > CallClock.RepeatedTransfersMax;
             if ((hasFailed ? Time.GetElapsedTime(began) : SilenceSince(began)) >= limit)
@@ -178,7 +183,8 @@ internal sealed class DictionaryCopy<TValue>
 
             if (!hasEvent && connection is not null)
             {
-                _ = connection.Watcher.RequestProgressAsync(); // Not awaited: a broken connection may not take it.
+                // The request is not awaited, because sending it may hang on a broken connection.
+                _ = connection.Watcher.RequestProgressAsync();
             }
 
             await reached.WaitAsync(pause, Time, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -306,7 +312,7 @@ internal sealed class DictionaryCopy<TValue>
                 }
                 else if (batch.Changes.Count == 0)
                 {
-                    // The response shows when the new watch has caught up.
+                    // Request a progress notification, which shows when the new watch has caught up.
                     _ = connection.Watcher.RequestProgressAsync();
                 }
             }
@@ -321,13 +327,14 @@ internal sealed class DictionaryCopy<TValue>
     {
         if (batch.Changes.Count == 0 && _isReceiving)
         {
-            _isReceiving = false; // Only a new stream reports progress in the middle of a change.
+            // A progress notification in the middle of a large change means that the stream broke and was reopened.
+            _isReceiving = false;
             Interlocked.Increment(ref _brokenTransfers);
         }
 
         if (batch.Revision <= _snapshot.Revision)
         {
-            return; // A lagging node reports its own, older revision.
+            return; // Ignore an older revision, which a lagging node reports in its progress notifications.
         }
 
         Volatile.Write(ref _leftInARow, 0);
@@ -390,7 +397,9 @@ internal sealed class DictionaryCopy<TValue>
 
         public CancellationToken Left { get; }
 
-        /// <summary>Ends this watch, so that the next one begins at the node that answered last.</summary>
+        /// <summary>
+        /// Cancels this watch. The next one starts on the node that most recently responded to a call.
+        /// </summary>
         public void Leave()
         {
             try

@@ -120,7 +120,9 @@ public sealed class DistributedCounter
                 additions.ForEach(addition => addition.Done.TrySetException(e));
             }
 
-            Activity.Current = null; // Later batches belong to other callers than the one that started this loop.
+            // Detach from the trace of the caller that started this loop, because later batches belong to other
+            // callers.
+            Activity.Current = null;
         }
     }
 

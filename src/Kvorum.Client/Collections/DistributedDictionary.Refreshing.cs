@@ -82,7 +82,7 @@ public sealed partial class DistributedDictionary<TValue>
             await following.ConfigureAwait(false);
         }
 
-        // This dictionary's last write is now visible, unless a restore has undone it.
+        // Clear the pending revision: this dictionary's last write is now in the copy, unless a restore has undone it.
         Interlocked.CompareExchange(ref _mustShow, 0, mustShow);
         Volatile.Write(ref _refreshedAt, began);
     }

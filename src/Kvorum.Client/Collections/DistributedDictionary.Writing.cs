@@ -97,7 +97,8 @@ public sealed partial class DistributedDictionary<TValue>
                 return value;
             }
 
-            // The response to a retry omits a large value that the first attempt read, so read it again.
+            // If the transaction was retried, its response omits the results of its steps when they are large. Read the
+            // key again in that case.
             found = done.Steps.Count > 0
                 ? done.Steps[0].Item
                 : await _client.GetAsync(at, options: null, cancel).ConfigureAwait(false);

@@ -93,7 +93,7 @@ public sealed partial class DistributedDictionary<TValue> : IReadOnlyDictionary<
         OpenAsync(client, name, new JsonValueSerializer<TValue>(), refresh, cancel);
 
     /// <summary>Opens a dictionary with source-generated JSON metadata, for trimmed and AOT applications.</summary>
-    /// <param name="type">Such as <c>ShopJson.Default.Price</c>.</param>
+    /// <param name="type">The metadata of the value type, such as <c>ShopJson.Default.Price</c>.</param>
     public static Task<DistributedDictionary<TValue>> OpenAsync(
         KvorumClient client, string name, JsonTypeInfo<TValue> type, RefreshPolicy refresh = default,
         CancellationToken cancel = default) =>

@@ -133,8 +133,8 @@ public sealed class DistributedList<T>
         _client.DeleteAsync(_range, options: null, cancel);
 
     /// <param name="mayResume">
-    /// After a compaction, reads the rest at a newer revision, without the items that were appended meanwhile. Starting
-    /// again would never end if the cluster compacts faster than the list can be read.
+    /// Whether to continue at a newer revision if a compaction interrupts the read. Items appended meanwhile are left
+    /// out. Restarting instead would never finish if the cluster compacts faster than the list can be read.
     /// </param>
     private async Task<(IReadOnlyList<ListItem<T>> Items, long Revision)> ReadAsync(
         ListPosition? after, bool mayResume, CancellationToken cancel)
@@ -166,7 +166,8 @@ public sealed class DistributedList<T>
             }
             catch (KvorumCompactedException e) when (mayResume && !e.IsClusterReplaced)
             {
-                // Items do not change, so a newer revision lacks only those that were removed.
+                // Read the remaining keys at a newer revision. Items are immutable, so only removed ones can be
+                // missing.
             }
         }
 
@@ -174,7 +175,7 @@ public sealed class DistributedList<T>
             item.CreateRevision <= revision && (after is null || ItemKeys.PositionOf(item) > after);
     }
 
-    /// <summary>The items of the next changes; null when the list must be read anew.</summary>
+    /// <summary>Returns the items appended in the watch's next batch; null if the list must be read again.</summary>
     private async Task<IReadOnlyList<ListItem<T>>?> NextAsync(IAsyncEnumerator<KeyChanges> changes)
     {
         try

@@ -90,9 +90,9 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>
-    /// The application's shutdown, such as <c>IHostApplicationLifetime.ApplicationStopping</c>. An item that is
-    /// disposed after it has fired returns at once, and the attempt is not counted. Nor is it counted if the client
-    /// is disposed first.
+    /// A token that signals the application's shutdown, such as <c>IHostApplicationLifetime.ApplicationStopping</c>.
+    /// After it has fired, disposing a taken item returns the item to the queue at once, without counting the attempt.
+    /// The attempt is also not counted if the client is then disposed before the item.
     /// </summary>
     public CancellationToken Stopping
     {
@@ -153,8 +153,9 @@ public sealed class DistributedQueue<T>
     /// the running handlers and returns. Outages, lost items and failing handlers are logged, and do not end it.
     /// </summary>
     /// <param name="handler">
-    /// Returning completes the item, unless the handler has called its <c>CompleteAsync</c> or disposed it. Throwing
-    /// fails the attempt, except during a stop. The token fires when the item is lost or the worker stops.
+    /// Processes one item. When the handler returns, the item is completed, unless the handler has already completed or
+    /// disposed it. If the handler throws, the attempt counts as failed, except while the worker is stopping. The
+    /// handler's token fires when the item's reservation is lost or the worker stops.
     /// </param>
     /// <param name="concurrencyMax">How many handlers run at a time: 1 to 1,000. Each needs a lease.</param>
     /// <exception cref="ObjectDisposedException">The client was disposed before the worker was stopped.</exception>

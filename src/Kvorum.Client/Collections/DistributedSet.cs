@@ -17,7 +17,11 @@ namespace Kvorum.Client;
 public sealed class DistributedSet<T>
     where T : notnull
 {
-    /// <summary>The value of a key that stands for one member only, although it has no fields in it.</summary>
+    /// <summary>
+    /// The value stored for a member whose key omits its public fields because they have their defaults. It
+    /// distinguishes the key from one that a release up to 0.3 wrote, which has an empty value and matches members with
+    /// any field values.
+    /// </summary>
     private const string Exact = "exact";
 
     private readonly KvorumClient _client;
@@ -118,12 +122,16 @@ public sealed class DistributedSet<T>
     public Task<long> ClearAsync(CancellationToken cancel = default) =>
         _client.DeleteAsync(_range, options: null, cancel);
 
-    /// <summary>Whether a release up to 0.3 stored a member under this key. A missing key has no value.</summary>
+    /// <summary>
+    /// Starts a transaction with the condition that a release up to 0.3 stored a member under this key, which means
+    /// that its value is empty. The condition fails for a missing key.
+    /// </summary>
     private static Transaction IfStored(Bytes former) => new Transaction().If(Condition.Value(former, ""));
 
     /// <summary>
-    /// Finds the keys under which release 0.4 stored the member. This is a separate read, because a marked field may
-    /// hold a secret, and the conditions of a write enter the cluster's log.
+    /// Finds the keys under which release 0.4 stored the member, including its fields that are marked as not
+    /// serialized. Such a field may hold a secret, so the keys are read separately: as conditions of a write, they
+    /// would be recorded in the cluster's log.
     /// </summary>
     private async Task<List<Bytes>> FindMarkedAsync(MemberBytes keys, CancellationToken cancel)
     {

@@ -5,14 +5,17 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Converts values to JSON, and refuses those that it finds would come back changed. Thread-safe.</summary>
+/// <summary>
+/// Converts values to JSON, and refuses a value if it detects that a round trip would change it. Thread-safe.
+/// </summary>
 /// <remarks>
-/// A value is serialized once, because its getters, callbacks and sequences may have effects. Its public fields are
-/// cut out again if it comes back with them anyway, because those bytes identify the set members already stored.
+/// A value is serialized only once, because its getters, callbacks and lazy sequences may have side effects. If the
+/// value also survives a round trip without its public fields, they are then cut from the JSON. This keeps the bytes
+/// equal to those that identify set members stored by earlier releases.
 /// </remarks>
 internal sealed class ExactJson<T>
 {
-    /// <summary>The largest key, and so an upper limit for a member of a set.</summary>
+    /// <summary>The maximum size of a key, which also limits the serialized size of a set member.</summary>
     public const int KeyBytesMax = ushort.MaxValue;
 
     private static readonly ConditionalWeakTable<JsonTypeInfo<T>, ExactJson<T>> Known = [];
@@ -33,7 +36,8 @@ internal sealed class ExactJson<T>
         _markedWriter = new(() => JsonContracts.Extend(
             given, options => options.TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(RefuseBehaviour)));
 
-        // A converter is trusted with a number or date, and a context that was generated only for writing cannot read.
+        // Skip the round-trip check for a scalar such as a number or date, whose converter is trusted. Also skip it for
+        // a source-generated context that supports only serialization.
         var isScalar = given.Kind is JsonTypeInfoKind.None && Nullable.GetUnderlyingType(typeof(T)) is null
             && typeof(T) != typeof(object) && typeof(T) != typeof(string);
         _isChecked = !isScalar && (_reader != given || given.OriginatingResolver is not JsonSerializerContext);
@@ -47,28 +51,32 @@ internal sealed class ExactJson<T>
 
     public T? Read(ReadOnlySpan<byte> json) => Read(json, out _);
 
-    /// <exception cref="ArgumentException">The value would come back changed.</exception>
+    /// <exception cref="ArgumentException">The value would not survive a round trip.</exception>
     /// <remarks>Releases 0.4 and 0.5 of the package Kvorum call this overload, so its signature must stay.</remarks>
     public byte[] Write(T value) => Write(value, policy: null);
 
-    /// <exception cref="ArgumentException">The value would come back changed.</exception>
+    /// <exception cref="ArgumentException">The value would not survive a round trip.</exception>
     public byte[] Write(T value, ChangedValuePolicy? policy) =>
         Write(value, isMember: false, nameof(value), policy).Json;
 
     /// <param name="isStored">False for a lookup, which also accepts a member that cannot be stored.</param>
-    /// <exception cref="ArgumentException">The member would come back changed.</exception>
+    /// <exception cref="ArgumentException">The member would not survive a round trip.</exception>
     public MemberBytes WriteMember(T member, bool isStored, ChangedValuePolicy? policy = null)
     {
         var (json, recording) = Write(member, isMember: true, isStored ? nameof(member) : null, policy);
 
-        // An empty object says nothing about the member that was added.
+        // The JSON without fields is the member's key in releases up to 0.3. It is not used if it is an empty object,
+        // because that does not identify any particular member.
         var bytes = json == recording.Plain
             ? new MemberBytes(json, OmitsFields: recording.Whole.Length > json.Length)
             : new MemberBytes(json, Former: recording.Plain is [(byte)'{', (byte)'}'] ? null : recording.Plain);
         return recording.HasMarkedFields ? bytes with { Marked = WriteMarked(member, recording) } : bytes;
     }
 
-    /// <summary>The getters of a task or a lazy value in a marked field could block or start work.</summary>
+    /// <summary>
+    /// Makes the serialization of tasks, lazy values and similar objects throw. They may occur in fields that are
+    /// marked as not serialized, and their getters could block or start work.
+    /// </summary>
     private static void RefuseBehaviour(JsonTypeInfo type)
     {
         if (type.Kind is JsonTypeInfoKind.Object && Nullable.GetUnderlyingType(type.Type) is null
@@ -78,15 +86,20 @@ internal sealed class ExactJson<T>
         }
     }
 
-    /// <returns>What release 0.4 stored for the member, with its marked fields cleared and as they are.</returns>
+    /// <returns>
+    /// The bytes under which release 0.4 may have stored the member. In the first, the fields that are marked as not
+    /// serialized have their defaults; in the second, if there is one, they have their actual values.
+    /// </returns>
     private Bytes[] WriteMarked(T member, JsonRecording first) => JsonContracts.Try<Bytes[]>(() =>
     {
-        // A marked field may hold a large cache. The stream throws when it is full, which ends the serialization.
+        // Write to a fixed-size buffer, because a field that is marked as not serialized may hold a large cache. The
+        // stream throws when it is full, which aborts the serialization.
         var buffer = new byte[KeyBytesMax];
         using var stream = new MemoryStream(buffer);
         JsonSerializer.Serialize(stream, member, _markedWriter.Value);
 
-        // If the first pass consumed a sequence, these bytes identify a different member.
+        // Use the new bytes only if the member serializes the same way twice. If the first pass consumed a lazy
+        // sequence, they would identify a different member.
         var isRepeatable = first.IsSameAs(JsonRecording.Of(member, _memberWriter.Value, isCopy: false));
         return isRepeatable ? [first.Whole, buffer[..(int)stream.Position]] : null;
     }) ?? [first.Whole];
@@ -98,7 +111,8 @@ internal sealed class ExactJson<T>
         var writer = (isMember ? _memberWriter : _valueWriter).Value;
         var recording = JsonRecording.Of(value, writer, isCopy: false);
 
-        // A copy comes first, because a sequence in the value may be enumerable only once.
+        // Serialize again without the fields. Prefer a deserialized copy for this, because a sequence in the original
+        // value may be enumerable only once.
         if (isMember && recording.HasUncutFields
             && !(FindEqualCopy(recording, writer) is T equal && recording.TryCompletePlain(equal, _given)))
         {
@@ -116,7 +130,7 @@ internal sealed class ExactJson<T>
             : (json, recording);
     }
 
-    /// <summary>Reads the value back; null unless the result is written the same again.</summary>
+    /// <summary>Deserializes a copy of the value. Returns null unless the copy serializes to the same JSON.</summary>
     private object? FindEqualCopy(JsonRecording value, JsonTypeInfo<T> writer) => JsonContracts.Try<object>(() =>
         Read(value.Whole) is { } copy && value.IsSameAs(JsonRecording.Of(copy, writer, isCopy: true)) ? copy : null);
 
@@ -145,11 +159,15 @@ internal sealed class ExactJson<T>
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            return e.Message; // Also from the type's own constructor and setters.
+            // Report any exception as a loss, including one from the type's own constructor or setters.
+            return e.Message;
         }
     }
 
-    /// <param name="failure">Why the value was read without its fields and private setters, if it was.</param>
+    /// <param name="failure">
+    /// The error that forced a fallback to the caller's contract, which ignores public fields and private setters; null
+    /// if there was none.
+    /// </param>
     private T? Read(ReadOnlySpan<byte> json, out string? failure)
     {
         try
@@ -165,11 +183,19 @@ internal sealed class ExactJson<T>
     }
 }
 
-/// <summary>What identifies a member of a set.</summary>
-/// <param name="Former">Its identity in releases up to 0.3, which stored no fields; null if it is the same.</param>
-/// <param name="OmitsFields">Its fields have their defaults, so these bytes are also others' former identity.</param>
+/// <summary>The serialized forms that identify a member of a set.</summary>
+/// <param name="Former">
+/// The member's bytes in releases up to 0.3, which did not store public fields; null if they are the same, or identify
+/// no particular member.
+/// </param>
+/// <param name="OmitsFields">
+/// Whether the bytes omit public fields that deserialization restores anyway. In releases up to 0.3, members with other
+/// field values had these same bytes.
+/// </param>
 internal readonly record struct MemberBytes(Bytes Bytes, byte[]? Former = null, bool OmitsFields = false)
 {
-    /// <summary>Its possible identities in release 0.4, which stored the fields marked as not serialized.</summary>
+    /// <summary>
+    /// The member's possible bytes in release 0.4, which also stored fields that are marked as not serialized.
+    /// </summary>
     public Bytes[] Marked { get; init; } = [];
 }

@@ -1,15 +1,18 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Finds the <see cref="ItemState.Held"/> items whose consumer is gone. No key changes when such a consumer's lease
-/// ends, so the lease must be polled. Thread-safe.
+/// Finds the <see cref="ItemState.Held"/> items whose consumer's lease has expired. Such an item has its lease's id in
+/// its key but is not attached to the lease, so the expiry produces no watch event and the lease must be polled.
+/// Thread-safe.
 /// </summary>
 internal sealed class HeldItems(KvorumClient client)
 {
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>When each lease of the previous call was first seen or last polled; null if it has ended.</summary>
+    /// <summary>
+    /// For each lease seen in the previous call: when it was first seen or last polled, or null if it no longer exists.
+    /// </summary>
     private Dictionary<long, long?> _leases = [];
 
     /// <param name="hasOthers">Whether other items are available, in which case leases are polled less often.</param>

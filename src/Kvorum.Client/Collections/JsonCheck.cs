@@ -3,8 +3,14 @@ using System.Text.Json;
 
 namespace Kvorum.Client;
 
-/// <summary>Compares a value's recording with that of the copy read from its JSON.</summary>
-/// <remarks>It compares the members at risk in both JSON texts, and the notes of what the JSON lacks.</remarks>
+/// <summary>
+/// Detects data that a JSON round trip loses, by comparing the serialization of a value with that of its deserialized
+/// copy.
+/// </summary>
+/// <remarks>
+/// It compares only the members that deserialization may fail to restore (see <see cref="JsonRisk"/>), and the recorded
+/// state that the JSON does not contain.
+/// </remarks>
 internal static class JsonCheck
 {
     public const string Changed = "comes back changed. Give it a public setter or a constructor parameter, use a "
@@ -16,7 +22,8 @@ internal static class JsonCheck
         var risks = value.Risks;
         var isAtRisk = value.Notes.Count > 0 || risks.Values.Any(risk => risk is not JsonRisk.Computed);
 
-        // What also differs between two recordings of the copy changes by itself, as with the clock.
+        // Serialize the copy twice, and ignore anything that also differs between those two runs. Such a member changes
+        // by itself, for example because it reads the clock.
         return isAtRisk && recordCopy() is { } copy && Differences(value, copy, risks) is [_, ..] losses
             && recordCopy() is { } again
             ? losses.Except(Differences(copy, again, risks)).FirstOrDefault()
@@ -25,7 +32,8 @@ internal static class JsonCheck
 
     private static List<string> Differences(JsonRecording one, JsonRecording other, Dictionary<string, JsonRisk> risks)
     {
-        // Leaves are counted, so that neither escapes nor a hash table's order matter.
+        // Compare the documents as multisets of parsed elements, so that neither JSON escaping nor the order of a hash
+        // table's items matters.
         var counts = new Dictionary<(string Path, string Text), int>();
         if (!one.Whole.AsSpan().SequenceEqual(other.Whole))
         {
@@ -36,7 +44,7 @@ internal static class JsonCheck
             Count(second.RootElement, "$", risks.GetValueOrDefault("$"), -1);
         }
 
-        // An object that both share, such as a logger, may be changed by other threads.
+        // Ignore objects that the value and its copy share, such as a logger, because other threads may modify them.
         var shared = other.Notes.Select(note => note.Content).OfType<object>()
             .ToHashSet(ReferenceEqualityComparer.Instance);
         return
@@ -73,7 +81,8 @@ internal static class JsonCheck
         (note.Reason, Summary(note.Content, depth: 2));
 
     /// <summary>
-    /// Describes a value's items or public data. It calls no getter, since one may have effects or follow a clock.
+    /// Describes a value's items or public data as text, for comparison. It reads fields directly, because a getter may
+    /// have side effects or depend on the clock.
     /// </summary>
     private static string Summary(object? value, int depth) => value switch
     {
@@ -86,16 +95,23 @@ internal static class JsonCheck
     };
 }
 
-/// <summary>What JSON may fail to restore in a member. If members share a name, the later constant applies.</summary>
+/// <summary>
+/// How a member may be changed by a JSON round trip, which decides how it is compared. If several members have the same
+/// JSON name, the highest value applies.
+/// </summary>
 internal enum JsonRisk
 {
-    /// <summary>It has a public setter, which is trusted.</summary>
+    /// <summary>The member has a public setter, so it is assumed to be restored.</summary>
     None,
     Content,
 
-    /// <summary>JSON reverses a stack.</summary>
+    /// <summary>
+    /// The member contains a stack, which a round trip reverses, so the order of its items is compared too.
+    /// </summary>
     Order,
 
-    /// <summary>It follows from other members or from the clock, or is left out, and is not compared.</summary>
+    /// <summary>
+    /// The member is not compared, because it is derived from other members or the clock, or is not serialized.
+    /// </summary>
     Computed,
 }

@@ -13,7 +13,7 @@ internal static class JsonContracts
         // Keep a contract that the caller built or modified by hand, because its options would not recreate it.
         return given.Options.TypeInfoResolver is { } resolver
             && Try(() => given.Options.GetTypeInfo(typeof(T))) == given
-            // A field's name may clash.
+            // Fall back to a contract without fields, because a field's JSON name may clash with another member's.
             ? Try(() => Create(hasFields: true)) ?? Try(() => Create(hasFields: false)) ?? given
             : given;
 
@@ -34,7 +34,7 @@ internal static class JsonContracts
         }
     }
 
-    /// <returns>Null if the function throws, which the code of a user's type may do.</returns>
+    /// <returns>Null if the function throws, as it may when it runs code of the user's type.</returns>
     public static T? Try<T>(Func<T?> function)
         where T : class
     {
@@ -58,8 +58,9 @@ internal static class JsonContracts
             }
             catch (Exception e) when (e is not InvalidOperationException)
             {
-                // Ignore these. InvalidOperationException escapes, because it means a serialization-only context, which
-                // cannot be extended.
+                // The call only tests whether the context can deserialize. If it was generated for serialization only,
+                // the InvalidOperationException propagates and the contract is not extended. Other exceptions are
+                // irrelevant.
             }
         }
 
@@ -72,8 +73,8 @@ internal static class JsonContracts
             }
             else if (field.Set is { } set && JsonMembers.IsMarked(type, field))
             {
-                // Release 0.4 stored fields that are marked as not serialized. A default value, as set members have
-                // there, must not overwrite the field's initial value.
+                // Release 0.4 stored fields that are marked as not serialized, and set members contain them with
+                // default values. Reading such a default must not overwrite the field's initial value.
                 var none = JsonMembers.DefaultOf(field.PropertyType);
                 field.Set = (target, value) => set(target, Equals(value, none) ? field.Get?.Invoke(target) : value);
             }
@@ -91,7 +92,10 @@ internal static class JsonContracts
     {
         private readonly JsonSerializerOptions _withFields = new(given) { IncludeFields = true };
 
-        /// <summary>False while the declared types are resolved.</summary>
+        /// <summary>
+        /// Whether the converter applies. It is off while the contracts of the declared types are created, so that it
+        /// handles only types that are first seen at run time.
+        /// </summary>
         public bool IsActive { get; set; }
 
         public override bool CanConvert(Type typeToConvert) => IsActive

@@ -15,7 +15,9 @@ internal static class JsonMembers
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> DataFields = [];
     private static readonly ConditionalWeakTable<Type, FieldInfo[]> PrivateFields = [];
 
-    /// <summary>The members that only the extended contract writes.</summary>
+    /// <summary>
+    /// Returns the members, such as public fields, that the extended contract writes but the caller's does not.
+    /// </summary>
     public static JsonPropertyInfo[] AddedTo(JsonTypeInfo type, JsonSerializerOptions given)
     {
         var known = given.TypeInfoResolver?.GetTypeInfo(type.Type, given)?.Properties ?? type.Properties;
@@ -26,8 +28,9 @@ internal static class JsonMembers
     }
 
     /// <summary>
-    /// Whether the options that ignore read-only members apply to it. They spare collections, except those that a
-    /// converter writes as one value, such as bytes and JSON nodes.
+    /// Whether <c>IgnoreReadOnlyProperties</c> or <c>IgnoreReadOnlyFields</c> would skip the member. Those options do
+    /// not apply to collections, except ones that a converter writes as a single value, such as byte arrays and JSON
+    /// nodes.
     /// </summary>
     public static bool IsReadOnly(JsonPropertyInfo member, JsonSerializerOptions given) => member.Set is null
         && (member.CustomConverter is not null || JsonContracts.Try(() => given.GetTypeInfo(member.PropertyType))
@@ -48,7 +51,10 @@ internal static class JsonMembers
         && (type.Name is "Stack`1" or "ConcurrentStack`1" or "ImmutableStack`1" or "IImmutableStack`1"
             || HasStack(type.GetElementType()) || type.GenericTypeArguments.Any(HasStack));
 
-    /// <summary>A delegate, token, task, lock, timer or handle has no meaning in another process.</summary>
+    /// <summary>
+    /// Whether the type is a delegate, token, task, lock, timer or handle. Such objects are not data, and have no
+    /// meaning in another process.
+    /// </summary>
     public static bool IsBehaviour(Type? type) => type is { IsEnum: false }
         && (type == typeof(Delegate) || type == typeof(IntPtr) || type == typeof(Stopwatch)
             || type.Namespace is "System.Threading" or "System.Threading.Tasks" || IsBehaviour(type.BaseType));
@@ -68,8 +74,10 @@ internal static class JsonMembers
         : null;
 
     /// <summary>
-    /// A get-only property may show a field of its name, a private object of its type, or a private number of a type
-    /// in which JSON sets nothing. An interface's fields are unknown, and under native AOT so are some others.
+    /// Guesses whether a get-only property exposes stored state rather than a computed value. It may do so if the type
+    /// has a field with a matching name, a private field of the property's reference type, or a private value-type
+    /// field while deserialization sets no member at all. State is also assumed where the fields cannot be inspected:
+    /// in abstract types and interfaces, and for object-valued properties under native AOT.
     /// </summary>
     private static bool HoldsState(JsonTypeInfo type, JsonPropertyInfo property)
     {
@@ -83,7 +91,10 @@ internal static class JsonMembers
                 && (field.FieldType.IsValueType ? setsNothing : isObject && field.FieldType.IsAssignableTo(shown))));
     }
 
-    /// <summary>On .NET 8, generated metadata does not name its members.</summary>
+    /// <summary>
+    /// Finds the field or property behind a JSON member. On .NET 8, source-generated metadata has no
+    /// <c>AttributeProvider</c>, so the member is then found by its JSON name.
+    /// </summary>
     private static MemberInfo? DeclarationOf(JsonTypeInfo type, JsonPropertyInfo member) =>
         member.AttributeProvider as MemberInfo ?? DeclaredBy(type.Type).FirstOrDefault(one =>
             one is FieldInfo { IsPublic: true } or PropertyInfo
@@ -94,15 +105,19 @@ internal static class JsonMembers
         DeclaredBy(type).Any(member => AreRelated(member.Name, name) && IsMarked(member));
 
     /// <summary>
-    /// Matches attributes by name, which also finds Json.NET's. [XmlIgnore] does not count, because it often marks data
-    /// that XML cannot hold.
+    /// Whether the member has an attribute that excludes it from serialization. Some attributes are matched by name,
+    /// which also covers Json.NET's <c>[JsonIgnore]</c>. <c>[XmlIgnore]</c> is not one of them, because it often marks
+    /// real data that XML cannot represent.
     /// </summary>
     private static bool IsMarked(MemberInfo member) => member.GetCustomAttributes(inherit: false).Any(mark =>
         mark is JsonIgnoreAttribute own ? own.Condition is JsonIgnoreCondition.Always
         : mark is NonSerializedAttribute || mark.GetType().Name
             is "IgnoreDataMemberAttribute" or "JsonIgnoreAttribute");
 
-    /// <summary>A property's field is <c>_name</c>, <c>m_name</c> or <c>&lt;Name&gt;…</c>.</summary>
+    /// <summary>
+    /// Whether two names match as a property and its backing field do: <c>Name</c> matches <c>_name</c>, <c>m_name</c>
+    /// and <c>&lt;Name&gt;…</c>.
+    /// </summary>
     private static bool AreRelated(string? one, string other) =>
         string.Equals(Stem(one), Stem(other), StringComparison.OrdinalIgnoreCase);
 

@@ -8,37 +8,56 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-// The public fields that the caller's contract lacks. Release 0.3 ignored them, so none may fail the serialization.
+// This part serializes the public fields that the caller's JSON contract omits. Release 0.3 ignored them, so a field
+// that cannot be serialized must not make the serialization throw.
 internal sealed partial class JsonRecording
 {
     /// <summary>
-    /// Limits the back references that one serialization meets, because a densely linked graph has too many paths to
-    /// follow.
+    /// The maximum number of references to enclosing objects in one serialization. A densely linked object graph has
+    /// too many paths to follow them all.
     /// </summary>
     private const int BackReferencesMax = 100_000;
 
-    /// <summary>The outermost fields: their names by offset in <see cref="Whole"/>, and their JSON.</summary>
+    /// <summary>
+    /// The name of each outermost public field, by its offset in <see cref="Whole"/>. <c>_fields</c> holds the name and
+    /// JSON of each field that was then cut out.
+    /// </summary>
     private readonly Dictionary<long, string> _starts = [];
     private readonly List<(string Name, string Json)> _fields = [];
 
-    /// <summary>The writer of <see cref="Whole"/>, or of the innermost field if the JSON is indented.</summary>
+    /// <summary>
+    /// The writer that produces <see cref="Whole"/>. While a field is serialized with indentation, it is that field's
+    /// own writer.
+    /// </summary>
     private Utf8JsonWriter? _output;
     private JsonSerializerOptions? _options;
 
-    /// <summary>The JSON of the next field, and the writer at whose depth it is indented, if any.</summary>
+    /// <summary>
+    /// The separately serialized JSON of the field that is written next. <c>Owner</c> is the writer whose depth its
+    /// indentation matches, if any.
+    /// </summary>
     private (byte[]? Json, bool IsIndented, Utf8JsonWriter? Owner) _field;
     private int _fieldDepth;
     private int _fieldCount;
     private int _backReferences;
 
-    /// <summary>The JSON as the caller's contract writes it. Without fields, it is the same array.</summary>
+    /// <summary>
+    /// The JSON without the added public fields, as the caller's contract would write it. If the value has no such
+    /// fields, this is the same array as <see cref="Whole"/>.
+    /// </summary>
     public byte[] Plain { get; private set; } = [];
 
-    /// <summary>A converter wrote fields to a buffer of its own, so their offsets are unknown.</summary>
+    /// <summary>
+    /// Whether some fields could not be cut from <see cref="Plain"/>. This happens if a converter wrote them to its own
+    /// buffer, so that their offsets are unknown.
+    /// </summary>
     public bool HasUncutFields => _fields.Count < _fieldCount;
 
-    /// <summary>Serializes the value again, without the fields that could not be cut out.</summary>
-    /// <returns>False if the value's own code has thrown.</returns>
+    /// <summary>
+    /// Recomputes <see cref="Plain"/> by serializing the value again with the caller's contract. This removes the
+    /// fields that could not be cut out.
+    /// </summary>
+    /// <returns>False if the serialization threw.</returns>
     public bool TryCompletePlain<T>(T value, JsonTypeInfo<T> given)
     {
         var plain = JsonContracts.Try(() => JsonSerializer.SerializeToUtf8Bytes(value, given));
@@ -46,11 +65,17 @@ internal sealed partial class JsonRecording
         return plain is not null;
     }
 
-    /// <summary>Whether the copy has the same JSON and as many fields. A JSON element has none.</summary>
+    /// <summary>
+    /// Whether the copy has the same JSON and the same number of public fields. The count differs if an object was
+    /// deserialized as a <c>JsonElement</c>, which has the same JSON but no fields.
+    /// </summary>
     public bool IsSameAs(JsonRecording copy) =>
         _fieldCount == copy._fieldCount && Whole.AsSpan().SequenceEqual(copy.Whole);
 
-    /// <summary>Whether the copy's fields are the same. One that was left out here may be null there.</summary>
+    /// <summary>
+    /// Whether the copy's public fields have the same JSON as this value's. A field that was omitted from this value
+    /// may be null in the copy.
+    /// </summary>
     public bool HasFieldsOf(JsonRecording copy)
     {
         return HasUncutFields
@@ -70,8 +95,9 @@ internal sealed partial class JsonRecording
         var hasConverter = field.CustomConverter is not null
             || options.Converters.Any(converter => converter.CanConvert(field.PropertyType));
 
-        // These settings apply only while the serializer writes the field as a part of its owner.
-        // So does the tracking of references, which concerns only objects and collections.
+        // Serialize the field separately if possible. That is not possible with a custom converter, number handling or
+        // extension data, which apply only while the field is written as part of its owner. The same holds for
+        // reference tracking, but that does not affect scalars.
         var isApart = field is { CustomConverter: null, NumberHandling: null, IsExtensionData: false }
             && type.NumberHandling is null
             && (options.ReferenceHandler is null || IsScalar(field.PropertyType, given));
@@ -85,7 +111,7 @@ internal sealed partial class JsonRecording
             && now.Mark(field.Name, isWritten: value is null
                 || ((hasConverter || !IsBehaviour(value)) && (!isApart || now.TryWrite(field, value))));
 
-        // ShouldSerialize overrides these options.
+        // Apply the options that ignore members here, because setting ShouldSerialize overrides them.
         bool IsWanted(object? value) => !isIgnored
             && (options.DefaultIgnoreCondition is JsonIgnoreCondition.Never
                 || !Equals(value, options.DefaultIgnoreCondition is JsonIgnoreCondition.WhenWritingNull ? null : none));
@@ -98,7 +124,10 @@ internal sealed partial class JsonRecording
         || (value is ICollection { Count: > 0 } && value.GetType() is var type
             && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
 
-    /// <summary>A line feed and the writer's current indentation. The options of .NET 8 do not name it.</summary>
+    /// <summary>
+    /// Returns a line feed followed by the writer's current indentation. The indentation is taken from sample output,
+    /// because the writer's options in .NET 8 do not expose it.
+    /// </summary>
     private static string LineStartOf(Utf8JsonWriter output)
     {
         var sample = new ArrayBufferWriter<byte>();
@@ -126,7 +155,10 @@ internal sealed partial class JsonRecording
         return isWritten;
     }
 
-    /// <summary>Serializes a field by itself, so that it can be left out without writing anything else again.</summary>
+    /// <summary>
+    /// Serializes a field into its own buffer. If that fails, the field can be omitted without serializing the rest of
+    /// the value again.
+    /// </summary>
     private bool TryWrite(JsonPropertyInfo field, object value)
     {
         var depth = _open.Count;
@@ -144,7 +176,8 @@ internal sealed partial class JsonRecording
                     and { PolymorphismOptions: null } ? throw new JsonException("JSON cannot create its type.")
                 : Serialize(value, type);
 
-            // A sequence that a property has consumed must not replace that property's items.
+            // Omit the field if it is a lazy sequence that came out empty because a property has already consumed it.
+            // On deserialization, the empty array would overwrite that property's items.
             return _field.Json is not null && !(isRepeated && _field.Json is [(byte)'[', (byte)']']);
         }
         catch (Exception e) when (e is not OutOfMemoryException
@@ -153,7 +186,8 @@ internal sealed partial class JsonRecording
             _open.RemoveRange(depth, _open.Count - depth);
             Notes.RemoveRange(noteCount, Notes.Count - noteCount);
 
-            // A parent is not part of the value. It lists an object that encloses this field.
+            // Record the field as lost, unless it refers to a parent, which is not part of the value. A parent is
+            // recognized by a collection in it that contains one of the objects enclosing this field.
             if (!(e is CycleException cycle && value is not IEnumerable && IsOpen(cycle.Item)))
             {
                 Note($"the field '{field.Name}' cannot be stored. Mark it [JsonIgnore]. {e.Message}", value);
@@ -167,7 +201,10 @@ internal sealed partial class JsonRecording
         }
     }
 
-    /// <summary>Writes at the owner's depth. Indenting afterwards would also change a converter's raw JSON.</summary>
+    /// <summary>
+    /// Serializes a field's value, already indented to the depth of its owner. Indenting the text afterwards would also
+    /// change any raw JSON that a converter wrote.
+    /// </summary>
     private (byte[] Json, bool IsIndented, Utf8JsonWriter? Owner) Serialize(object value, JsonTypeInfo type)
     {
         if (_output is not { Options.Indented: true } owner || type.Options != _options)
@@ -196,13 +233,17 @@ internal sealed partial class JsonRecording
         }
     }
 
-    /// <summary>Inserts the field as text if it can: parsing changes escapes, which identify a set member.</summary>
+    /// <summary>
+    /// Writes the separately serialized field to the output. It is copied as raw text where possible, because parsing
+    /// would change its escaping, and a set member is identified by its exact bytes.
+    /// </summary>
     private void Insert(Utf8JsonWriter writer)
     {
         var (json, isIndented, owner) = _field;
         if (isIndented != writer.Options.Indented && json is [(byte)'[' or (byte)'{', ..])
         {
-            // A converter's own writer overrides the layout of the options, and only parsing can change that.
+            // Only one of the field and the writer is indented, because a converter created a writer with its own
+            // options. Parse the field to change its layout.
             using var field = JsonDocument.Parse(
                 json, new() { MaxDepth = int.MaxValue, CommentHandling = JsonCommentHandling.Skip });
             field.WriteTo(writer);
@@ -215,7 +256,7 @@ internal sealed partial class JsonRecording
             return;
         }
 
-        // A converter has its own buffer or its own options.
+        // A converter uses its own buffer or options, so the field was indented for another depth. Adjust that.
         var text = Encoding.UTF8.GetString(json ?? [])
             .Replace(owner is null ? "\n" : LineStartOf(owner), LineStartOf(writer), StringComparison.Ordinal);
         writer.WriteRawValue(text, skipInputValidation: true);
@@ -237,13 +278,15 @@ internal sealed partial class JsonRecording
                 _fields.Add((name, Encoding.UTF8.GetString(Whole, end, (int)json.BytesConsumed - end).Trim()));
                 while (starts.TryPeek(out var next) && next < json.BytesConsumed)
                 {
-                    _fieldCount -= starts.Dequeue() > start ? 1 : 0; // A nested field is cut with this one.
+                    // A nested field is removed together with this one, so do not count it separately.
+                    _fieldCount -= starts.Dequeue() > start ? 1 : 0;
                 }
 
                 continue;
             }
 
-            // A token includes the separator before it, which an object's first one has not.
+            // Copy the token with the separator before it. Drop the separator if removing a field has made this the
+            // first token in its object.
             var separator = json.TokenType is JsonTokenType.EndObject ? " \t\r\n"u8 : ","u8;
             plain.AddRange(Whole.AsSpan(start..end).TrimStart(plain is [.., (byte)'{'] ? separator : []));
         }
@@ -267,7 +310,10 @@ internal sealed partial class JsonRecording
     [SuppressMessage("Design", "CA1064", Justification = "The field that led here catches it.")]
     private sealed class CycleException(object? item) : Exception("It contains a cycle.")
     {
-        /// <summary>The object that was met again in a collection; null if a property led to it.</summary>
+        /// <summary>
+        /// The enclosing object that was found again as an item of a collection; null if a member referred to it
+        /// directly.
+        /// </summary>
         public object? Item => item;
     }
 }

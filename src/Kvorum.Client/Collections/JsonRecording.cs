@@ -13,21 +13,29 @@ internal sealed partial class JsonRecording(bool isCopy)
     [ThreadStatic]
     private static JsonRecording? _current;
 
-    /// <summary>The objects that are being written, and whether each is at a computed property.</summary>
+    /// <summary>
+    /// The stack of objects that are being serialized, and for each whether its current member is a computed property.
+    /// </summary>
     private readonly List<(object Value, bool IsComputed)> _open = [];
     private readonly HashSet<object> _sequences = new(ReferenceEqualityComparer.Instance);
 
-    /// <summary>What the last getter returned, and whether it is a lazy sequence that another has returned.</summary>
+    /// <summary>
+    /// The value that the last getter returned. <c>_isRepeated</c> is true if that value is a lazy sequence that an
+    /// earlier getter also returned.
+    /// </summary>
     private object? _memberValue;
     private bool _isRepeated;
 
-    /// <summary>The JSON with public fields.</summary>
+    /// <summary>The value's full JSON, including its public fields.</summary>
     public byte[] Whole { get; private set; } = [];
 
-    /// <summary>What the JSON lacks. It is lost unless the copy has the same note.</summary>
+    /// <summary>
+    /// State that the JSON does not contain, each with an error message. It counts as lost unless the deserialized copy
+    /// produces an equal entry.
+    /// </summary>
     public List<(string Reason, object? Content)> Notes { get; } = [];
 
-    /// <summary>The risk of each member, by JSON name. The root's name is <c>$</c>.</summary>
+    /// <summary>How a round trip may change each member, by JSON name. The root value has the name <c>$</c>.</summary>
     public Dictionary<string, JsonRisk> Risks { get; } = [];
 
     /// <summary>Each member that was read, by JSON name, with its owner if the member is computed.</summary>
@@ -39,7 +47,7 @@ internal sealed partial class JsonRecording(bool isCopy)
     /// <summary>Whether the value contains a type with a public field that is marked as not serialized.</summary>
     public bool HasMarkedFields { get; private set; }
 
-    /// <param name="isMember">The bytes identify a member of a set.</param>
+    /// <param name="isMember">Whether the value is a member of a set, which its JSON identifies.</param>
     public static JsonTypeInfo<T> WriterFor<T>(JsonTypeInfo<T> given, bool isMember) =>
         JsonContracts.Extend(given, options =>
         {
@@ -49,7 +57,10 @@ internal sealed partial class JsonRecording(bool isCopy)
                 new ElementResolver());
         });
 
-    /// <param name="isCopy">The value was read from JSON, so a computed property may lack its inputs.</param>
+    /// <param name="isCopy">
+    /// Whether the value was deserialized. If so, exceptions from computed properties are ignored, because their inputs
+    /// may not have been restored.
+    /// </param>
     public static JsonRecording Of<T>(T value, JsonTypeInfo<T> writer, bool isCopy)
     {
         var outer = _current;
@@ -57,7 +68,8 @@ internal sealed partial class JsonRecording(bool isCopy)
         _current = recording;
         try
         {
-            // Only a converter gets the serializer's own writer, whose position shows where a field starts.
+            // Wrap the value in a converter, which is the only way to get the serializer's own writer. The writer's
+            // position gives the offset at which each field starts.
             var root = new WritingConverter<JsonRecording>(
                 (output, _) => JsonSerializer.Serialize(recording._output = output, value, writer));
             recording.Whole = JsonSerializer.SerializeToUtf8Bytes(
@@ -87,7 +99,8 @@ internal sealed partial class JsonRecording(bool isCopy)
             var risk = JsonMembers.RiskOf(type, member, isAdded);
             if (isAdded && JsonMembers.IsMarked(type, member))
             {
-                // Since 0.4, the identity of a set's member has the name of such a field.
+                // The field is marked as not serialized, so omit it. In a set member, write it with its default value
+                // instead, because since release 0.4 the bytes that identify a member include such a field's name.
                 get = isMember ? _ => JsonMembers.DefaultOf(member.PropertyType) : null;
                 risk = JsonRisk.Computed;
             }
@@ -126,7 +139,8 @@ internal sealed partial class JsonRecording(bool isCopy)
             throw new CycleException(ReferenceEquals(value, _memberValue) ? null : value);
         }
 
-        // A run-time proxy, such as Entity Framework's, stands for its base type.
+        // Record a loss if the value would be deserialized as its base type. A run-time proxy, such as Entity
+        // Framework's, is exempt, because it only stands in for that type.
         var actual = value.GetType();
         if (actual != declared && !actual.Assembly.IsDynamic)
         {
@@ -158,7 +172,8 @@ internal sealed partial class JsonRecording(bool isCopy)
             ? JsonContracts.Try(() => get(owner)) ?? JsonMembers.DefaultOf(member.PropertyType)
             : get(owner);
 
-        // A default that is not written comes back as the initial value.
+        // If a default value is omitted from the JSON, the copy gets the member's initial value instead. That may
+        // differ, so the member must be compared.
         var isUnwritten = risk is JsonRisk.None
             && member is not { ShouldSerialize: null, Options.DefaultIgnoreCondition: JsonIgnoreCondition.Never }
             && Equals(_memberValue, JsonMembers.DefaultOf(member.PropertyType));
@@ -184,7 +199,10 @@ internal sealed partial class JsonRecording(bool isCopy)
         }
     }
 
-    /// <summary>A member of type object comes back as an element, which a generated context need not know.</summary>
+    /// <summary>
+    /// Provides metadata for <c>JsonElement</c>. A member of type <c>object</c> is deserialized as one, and a
+    /// source-generated context may not include that type.
+    /// </summary>
     private sealed class ElementResolver : IJsonTypeInfoResolver
     {
         public JsonTypeInfo? GetTypeInfo(Type type, JsonSerializerOptions options) => type == typeof(JsonElement)
@@ -192,7 +210,9 @@ internal sealed partial class JsonRecording(bool isCopy)
             : null;
     }
 
-    /// <summary>The JSON writer replaces half a surrogate pair without an error.</summary>
+    /// <summary>
+    /// Records an unpaired surrogate in a string as a loss, because the JSON writer would replace it silently.
+    /// </summary>
     private sealed class UnicodeConverter : JsonConverter<string>
     {
         public override string? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

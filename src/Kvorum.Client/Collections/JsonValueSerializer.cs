@@ -7,8 +7,8 @@ namespace Kvorum.Client;
 /// <summary>Serializes values as JSON with System.Text.Json.</summary>
 /// <remarks>
 /// A value consists of its public properties and fields, except those marked <c>[JsonIgnore]</c> and the fields
-/// marked <c>[NonSerialized]</c> or <c>[IgnoreDataMember]</c>. It is serialized once and read back, and refused if that
-/// shows a loss.
+/// marked <c>[NonSerialized]</c> or <c>[IgnoreDataMember]</c>. Each value is serialized once and then deserialized as a
+/// check. It is refused if the round trip loses data.
 /// </remarks>
 public sealed class JsonValueSerializer<TValue> : IValueSerializer<TValue>
     where TValue : notnull

@@ -5,13 +5,14 @@ using System.Text.Json.Serialization.Metadata;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Deserializes with non-public setters, but calls one only if its value is not restored without the call.
+/// Lets deserialization use non-public setters. Such a setter is called only if the property would otherwise not have
+/// the stored value, for example from the constructor.
 /// </summary>
 internal static class PrivateSetters
 {
     /// <summary>
-    /// Decides whether the current read calls a setter, given a check for whether its value was restored. If null, all
-    /// setters are called.
+    /// Decides whether the deserialization on this thread calls a setter. Its argument is a function that later checks
+    /// whether the property has the stored value. If this is null, all setters are called.
     /// </summary>
     [ThreadStatic]
     private static Func<Func<bool>, bool>? _isNeeded;
@@ -32,7 +33,8 @@ internal static class PrivateSetters
 
     public static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
     {
-        // Setter calls are identified by their position in the call order, which is the same in every pass.
+        // Deserialize repeatedly, starting without any non-public setter and enabling those whose values were not
+        // restored. A setter call is identified by its position in the call order, which is the same in every pass.
         var outer = _isNeeded;
         var calls = new List<Func<bool>>();
         var needed = new HashSet<int>();

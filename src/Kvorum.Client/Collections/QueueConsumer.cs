@@ -6,7 +6,10 @@ namespace Kvorum.Client;
 internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, QueueWriter writer, ValueCodec<T> codec)
     where T : notnull
 {
-    /// <summary>A dequeue that lost a race reads about this much of the next values, to try them all at once.</summary>
+    /// <summary>
+    /// After losing an item to another consumer, a dequeue reads about this many bytes of the next items' values, so
+    /// that one transaction can try them all.
+    /// </summary>
     private const int RaceBytesMax = 64 << 10;
 
     private const string NoSpace = "etcdserver: mvcc: database space exceeded";
@@ -16,12 +19,16 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     private readonly QueueReader _reader = new(client, keys);
     private readonly UnmovableItems _unmovable = new(client.Time);
 
-    /// <summary>Items that can be neither delivered nor counted as failed. They wait while there are others.</summary>
+    /// <summary>
+    /// Stuck items: they cannot be delivered, and their failure cannot be recorded either. They are skipped as long as
+    /// other items are available.
+    /// </summary>
     private readonly UnmovableItems _stuck = new(client.Time);
 
     /// <summary>
-    /// The remaining items of the front that a dequeue read. The array is never modified. Only a returned item can be
-    /// ahead of them, and it waits for at most these items.
+    /// The remaining items that the last dequeue read from the front of the queue, cached for the next dequeues. The
+    /// array is never modified. Only an item that returns to the queue can belong ahead of them, and it is delayed by
+    /// at most these items.
     /// </summary>
     private KeyValue[] _ahead = [];
 
@@ -31,7 +38,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
     public CancellationToken Stopping { get; set; }
 
-    /// <param name="stop">Marks an orderly stop for this item, in addition to <see cref="Stopping"/>.</param>
+    /// <param name="stop">
+    /// Signals a graceful shutdown, like <see cref="Stopping"/>, but only for the item that this call takes.
+    /// </param>
     public async Task<TakenItem<T>> TakeAsync(TimeSpan ttl, CancellationToken stop, CancellationToken cancel)
     {
         var oldError = _stuck.LastError;
@@ -48,7 +57,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             }
             catch (KvorumRefusedException e) when (e.IsQuotaExceeded)
             {
-                // The delays of failed items may hold the leases that the user's quota allows.
+                // The user's lease quota may be used up by the leases that time the retry delays of failed items. Those
+                // expire by themselves, so wait and retry if there are any.
                 if (!await _reader.HasLeasedDelayAsync(cancel).ConfigureAwait(false))
                 {
                     throw;
@@ -80,7 +90,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
     }
 
-    /// <returns>An item, or else the front that had none.</returns>
+    /// <returns>
+    /// The dequeued item. If none is available, <c>Empty</c> holds the result of the read that found none.
+    /// </returns>
     public async Task<(T? Item, QueueFront? Empty)> TryDequeueAsync(CancellationToken cancel)
     {
         var oldError = _stuck.LastError;
@@ -98,7 +110,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                 ahead = front.Items;
             }
 
-            Volatile.Write(ref _ahead, []); // Concurrent callers read the front again until this one has an item.
+            // Clear the cache, so that concurrent callers read the queue themselves until this call has an item.
+            Volatile.Write(ref _ahead, []);
             var (items, values) = await ReadValuesAsync(ahead.Take(count), cancel).ConfigureAwait(false);
             if (items.Count > 0 && await FirstOfAsync(items, item => [Step.Delete(item.Key)], cancel)
                 .ConfigureAwait(false) is ({ } index, _))
@@ -118,9 +131,13 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         + "CompleteAsync without puts, still remove items. Delete keys or raise --quota-backend-bytes; if 'kvorum "
         + "alarm list' still shows the alarm, run 'kvorum compact' and 'kvorum alarm disarm'.", e);
 
-    /// <summary>Reads the front, after moving the items at its head whose consumers never recorded a failure.</summary>
+    /// <summary>
+    /// Reads the first available items. If the first item has failed without its consumer recording that, as after a
+    /// crash, it is first delayed or moved to the dead letters.
+    /// </summary>
     /// <param name="oldError">
-    /// The last error of a stuck item before this call. A newer one is thrown if only stuck items are left.
+    /// The last error of a stuck (undeliverable) item before this call. If only stuck items are left and there is a
+    /// newer error, it is thrown.
     /// </param>
     private async Task<QueueFront> ReadFrontAsync(Exception? oldError, CancellationToken cancel)
     {
@@ -140,7 +157,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                     ExceptionDispatchInfo.Throw(error);
                 }
 
-                continue; // There may be room for them by now.
+                // Try the skipped items again, because the cluster may have enough space for their writes by now.
+                continue;
             }
 
             KeyValue[] ready = [.. front.Items.TakeWhile(item => !MustMove(item) || unmovable.Contains(item.Key))];
@@ -161,7 +179,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             }
             catch (KvorumRefusedException e)
             {
-                // The store is full, the value too large or a permission missing. That must not hold up the others.
+                // The store is full, the value is too large, or a permission is missing. Leave the item where it is,
+                // and remember it so that it does not block the other items.
                 if (!_unmovable.TryAdd(item.Key))
                 {
                     throw;
@@ -172,7 +191,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
     }
 
-    /// <summary>An item with a random id goes behind the others without moving.</summary>
+    /// <summary>
+    /// Whether the item has failed so often that it must become a dead letter, or move behind the waiting items. An
+    /// item with a random id needs no new key for the latter, because its mod revision orders it.
+    /// </summary>
     private bool MustMove(KeyValue item) => QueueKeys.AttemptOf(item) > AttemptsMax
         || (item.Version > QueueWriter.AttemptsInPlace && item.Key < keys.Unordered.From);
 
@@ -181,7 +203,9 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         await client.GetAsync(item.Key, options: null, cancel).ConfigureAwait(false) is { } now
         && now.ModRevision == item.ModRevision ? now : null;
 
-    /// <summary>Reads values before their items are removed, so that an unreadable one stays.</summary>
+    /// <summary>
+    /// Reads and deserializes the items' values before the items are removed, so that an unreadable item is not lost.
+    /// </summary>
     private async Task<(List<KeyValue> Items, List<T> Values)> ReadValuesAsync(
         IEnumerable<KeyValue> wanted, CancellationToken cancel)
     {
@@ -205,7 +229,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             }
             catch (KvorumUnreadableValueException e)
             {
-                if (items.Count == 0) // Otherwise those ahead of it come first.
+                // Record the failure only if this is the first item. Otherwise deliver the earlier ones first.
+                if (items.Count == 0)
                 {
                     await FailUnreadableAsync(() => keys.IfFree(item), item, QueueKeys.AttemptOf(item), e)
                         .ConfigureAwait(false);
@@ -218,7 +243,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         return (items, values);
     }
 
-    /// <returns>Null if the lease holds a stuck item, which only the end of the lease gives back.</returns>
+    /// <returns>
+    /// Null if the reserved item is unreadable and its failure cannot be recorded. The caller must then revoke the
+    /// lease, which is the only way to release that item.
+    /// </returns>
     private async Task<TakenItem<T>?> TakeOnAsync(
         Lease lease, Exception? oldError, CancellationToken stop, CancellationToken cancel)
     {
@@ -251,8 +279,11 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
     }
 
-    /// <summary>Counts the attempt as it reserves, because a consumer that crashes cannot do so later.</summary>
-    /// <returns>Null if others were faster.</returns>
+    /// <summary>
+    /// Reserves the first of the items that is still free. The same transaction counts the attempt, because a consumer
+    /// that crashes could not do so later.
+    /// </summary>
+    /// <returns>Null if other consumers took all the items first.</returns>
     private async Task<Reservation?> ReserveAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
     {
         try
@@ -278,7 +309,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         }
         catch (KvorumRefusedException e) when (e.Reason == "NotFound")
         {
-            lease.Lose("it expired or was revoked"); // The take begins again, with another.
+            lease.Lose("it expired or was revoked"); // Marking the lease as lost restarts the take with a new one.
             throw;
         }
 
@@ -286,7 +317,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             [Step.Put(keys.MarkerOf(item.Key), default, lease.Id), Step.Touch(item.Key), Step.Get(item.Key)];
     }
 
-    /// <summary>Finds the item that this lease reserved, if a retry's response was too large to be cached.</summary>
+    /// <summary>
+    /// Finds the item that this lease reserved. This is needed if the reserving transaction was retried and its
+    /// response was too large for the cluster to cache.
+    /// </summary>
     private async Task<KeyValue?> FindMarkedAsync(KeyValue[] items, Lease lease)
     {
         var reads = new Transaction().Then([.. items.Select(item => Step.Get(keys.MarkerOf(item.Key)))]);
@@ -296,7 +330,10 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         return found is not null && found.ModRevision == read.Steps[index].Item?.ModRevision ? found : null;
     }
 
-    /// <summary>Reserves by moving the item to a key that names the lease, which needs no room in any quota.</summary>
+    /// <summary>
+    /// Reserves an item by moving it to a key that contains the lease's id. Unlike a separate reservation key, this
+    /// needs no additional space in any quota.
+    /// </summary>
     private async Task<Reservation?> HoldAsync(KeyValue[] items, Lease lease, CancellationToken cancel)
     {
         foreach (var listed in items)
@@ -331,10 +368,12 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
     }
 
     /// <summary>
-    /// One transaction tries the items one after the other, so that consumers who come at once all get one.
+    /// Runs the steps for the first item that is still free. One nested transaction tries the items in order, so that
+    /// concurrent consumers each get a different item without retrying.
     /// </summary>
     /// <returns>
-    /// The index of the item whose steps ran, and their results; without results, the index is only a lower bound.
+    /// The index of the item whose steps ran, and their results. If the response to a retry lacks the results, the
+    /// index is only a lower bound.
     /// </returns>
     private async Task<(int? Place, TransactionResult Result)> FirstOfAsync(
         IReadOnlyList<KeyValue> items, Func<KeyValue, Step[]> steps, CancellationToken cancel)
@@ -345,7 +384,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
             all = keys.IfFree(items[i]).Then(steps(items[i])).Else(Step.Run(all));
         }
 
-        // Cancelling the commit could remove or reserve an item that no consumer receives. Its timeout limits it.
+        // The commit cannot be cancelled, because that could remove or reserve an item that no consumer receives. The
+        // client's timeout still limits it.
         cancel.ThrowIfCancellationRequested();
         var result = await client.CommitAsync(all, options: null, CancellationToken.None).ConfigureAwait(false);
         var index = 0;
@@ -367,8 +407,11 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         client.Logger.ItemPassed(stuck.Key.ToString(), error.Message);
     }
 
-    /// <summary>Records a failed attempt. Throws unless the item will end among the dead letters.</summary>
-    /// <returns>False if the cluster refuses that, so that the item is stuck.</returns>
+    /// <summary>
+    /// Records a failed attempt for an item that cannot be deserialized. Then throws if attempts are unlimited, because
+    /// the item would never become a dead letter.
+    /// </summary>
+    /// <returns>False if the cluster refuses to record the failure, so that the item is stuck.</returns>
     private async Task<bool> FailUnreadableAsync(
         Func<Transaction> guard, KeyValue item, long attempt, KvorumUnreadableValueException error,
         bool isCounted = false)
@@ -395,7 +438,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
 
         if (key is not { } now)
         {
-            return true; // Another consumer has it.
+            return true; // Another consumer has taken the item meanwhile.
         }
 
         var named = new UnreadableValue(now, error.Revision, (error.InnerException ?? error).Message)
@@ -408,7 +451,8 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
         client.Logger.ItemUnreadable(attempt, named.Message);
         return true;
 
-        // An item whose key names this take's lease must end the take: the next one would get the same key.
+        // A refusal is only logged, unless the item's key contains this take's lease id. Then it propagates and the
+        // take restarts with a new lease, because the next item reserved on this lease could get the same key.
         async Task<bool> TryMoveAsync()
         {
             try

@@ -28,8 +28,8 @@ internal enum ItemState
 /// another key. All ids have the same length, so no quota refuses such a move.
 /// </summary>
 /// <param name="Order">
-/// The sort key: the lease id for a held item, the revision at which it was taken for an item that returned to the
-/// front, and otherwise a time followed by random bits.
+/// The sort key. For a held item it is the lease id, and for an item that returned to the front of the queue it is the
+/// revision at which the item was taken. Otherwise it is a time followed by random bits.
 /// </param>
 /// <param name="Attempts">
 /// The attempts that began before this key was created, including a held item's current one.

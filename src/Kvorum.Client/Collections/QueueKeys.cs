@@ -11,29 +11,40 @@ internal sealed class QueueKeys(string name)
 
     public Bytes Items { get; } = $"{name}/items/";
 
-    /// <summary>Consumers of every release skip an item while its id is also here.</summary>
+    /// <summary>
+    /// The prefix of the marker keys, which reserve or delay items. Consumers of every release skip an item while a key
+    /// with its id exists under this prefix.
+    /// </summary>
     public Bytes Taken { get; } = $"{name}/taken/";
 
     public Bytes Dead { get; } = $"{name}/dead/";
 
-    /// <summary>The items and their markers.</summary>
+    /// <summary>The range that waiting consumers watch. It covers the items and their marker keys.</summary>
     public KeyRange Watched => KeyRange.Between(Items, KeyRange.Prefix(Taken).End);
 
-    /// <summary>Items as they were enqueued, whose keys are in the order of the queue.</summary>
+    /// <summary>
+    /// The range of items that still have their original, timestamped key. Key order is queue order here.
+    /// </summary>
     public KeyRange Enqueued => KeyRange.Between(Items, Join(Items, QueueId.First(ItemState.Held)));
 
-    /// <summary>Held items, and then failed ones in the order in which their delays end.</summary>
+    /// <summary>
+    /// The range of <see cref="ItemState.Held"/> items, followed by failed items in the order in which their retry
+    /// delays expire.
+    /// </summary>
     public KeyRange Scheduled => KeyRange.Between(Enqueued.End, Join(Items, QueueId.First(ItemState.Dead)));
 
-    /// <summary>Items with random ids, which only their revisions order.</summary>
+    /// <summary>The range of items with random ids, whose queue order is given only by their revisions.</summary>
     public KeyRange Unordered => KeyRange.Between(Scheduled.End, KeyRange.Prefix(Items).End);
 
     public static Bytes Join(Bytes folder, Bytes id) => (byte[])[.. folder.Span, .. id.Span];
 
-    /// <summary>The first key that can follow.</summary>
+    /// <summary>Returns the smallest key that sorts after the given one.</summary>
     public static Bytes After(Bytes key) => (byte[])[.. key.Span, 0];
 
-    /// <summary>The number of the item's next attempt. Each take writes the key again.</summary>
+    /// <summary>
+    /// Returns the number of the item's next attempt. Each take rewrites the item's key, so the key's version counts
+    /// the attempts since the item last moved.
+    /// </summary>
     public static long AttemptOf(KeyValue item) => QueueId.Of(item.Key.Span).Attempts + item.Version;
 
     public Bytes MarkerOf(Bytes item) => Join(Taken, item.Memory[Items.Length..]);
@@ -42,18 +53,25 @@ internal sealed class QueueKeys(string name)
         MarkerOf(items.From),
         items.End.Span.StartsWith(Items.Span) ? MarkerOf(items.End) : KeyRange.Prefix(Taken).End);
 
-    /// <summary>What the events of whole revisions mean for the items, in the order in which to apply it.</summary>
+    /// <summary>
+    /// Converts watch events to changes in the items' availability, in the order in which they must be applied. The
+    /// events must cover complete revisions.
+    /// </summary>
     public IEnumerable<ItemChange> ChangesOf(IEnumerable<(Bytes Key, long Revision, bool IsDelete)> events) =>
         from change in events
         let isItem = change.Key.Span.StartsWith(Items.Span)
         where isItem || change.Key.Span.StartsWith(Taken.Span)
         let isFree = isItem != change.IsDelete
 
-        // An item that is written with its marker is not free, and a marker that ends with its item frees none.
+        // Within a revision, apply the changes that make an item unavailable last. An item that is written together
+        // with its reservation marker, or deleted together with it, must not end up as available.
         orderby change.Revision, isFree descending
         select new ItemChange(isItem ? MarkerOf(change.Key) : change.Key, change.Revision, isFree);
 
-    /// <summary>True while nobody has taken, changed or removed the item since it was read.</summary>
+    /// <summary>
+    /// Starts a transaction with the condition that the item has not been reserved, changed or removed since it was
+    /// read.
+    /// </summary>
     public Transaction IfFree(KeyValue item) =>
         new Transaction().If(Condition.ModRevision(item.Key, item.ModRevision), Condition.Missing(MarkerOf(item.Key)));
 }

@@ -20,7 +20,9 @@ internal static class QueueMetrics
     private static readonly ObservableGauge<long> DeadLetters = Meter.CreateObservableGauge(
         "kvorum.queue.dead_letters", () => Observe(counts => counts.Dead), "{item}", "Dead letters of a queue.");
 
-    /// <summary>Refreshes a queue's counts until the worker stops. It sends no request while nobody listens.</summary>
+    /// <summary>
+    /// Refreshes a queue's counts until the worker stops. It sends no requests while the gauges have no listener.
+    /// </summary>
     public static async Task ReportAsync(KvorumClient client, QueueKeys keys, CancellationToken stop)
     {
         BackgroundCalls.Begin();
@@ -39,7 +41,8 @@ internal static class QueueMetrics
             catch (Exception e) when (
                 e is KvorumClientException or OperationCanceledException or ObjectDisposedException)
             {
-                Latest.TryRemove(worker, out _); // A stale count would hide an outage.
+                // Stop reporting the counts, because stale values would hide an outage.
+                Latest.TryRemove(worker, out _);
             }
 
             await Task.Delay(Interval, client.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

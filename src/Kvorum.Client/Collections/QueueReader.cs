@@ -10,7 +10,10 @@ internal sealed record QueueFront(KeyValue[] Items, long Revision, TimeSpan? Wai
 /// <summary>Finds the front of a queue by reading the first keys of each of its ranges. Thread-safe.</summary>
 internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
 {
-    /// <summary>How many items one transaction tries to take, which equals the maximum nesting depth.</summary>
+    /// <summary>
+    /// The most items that one transaction tries to take. Each needs one level of nesting, and this is the cluster's
+    /// maximum depth.
+    /// </summary>
     public const int FrontMax = 16;
 
     /// <summary>The keys per page, with a margin for items that other consumers have taken.</summary>
@@ -39,7 +42,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
             [.. byState[true]], hasOthers: enqueued.Items.Length > 0 || byState[false].Any(), cancel)
             .ConfigureAwait(false);
 
-        // Order items by the revision at which they joined the queue. A failed item joins it anew.
+        // Order the items by the revision at which they joined the queue. For an item that was delayed after a failure,
+        // that is the revision of its move to a new key.
         var moving = enqueued.Items.Where(item => !unmovable.Contains(item.Key)).ToArray();
         var positions = byState[false].Concat(held.Items).Where(item => !unmovable.Contains(item.Key))
             .Select(item => (Item: item, Place: QueueId.Of(item.Key.Span).IsAtFront ? 0 : item.CreateRevision))
@@ -51,7 +55,8 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         var rival = positions.Count == 0 ? long.MaxValue : positions.Min(one => one.Place);
         var unordered = await _unordered.ReadAsync(rival, unmovable, cancel).ConfigureAwait(false);
 
-        // Ignore items created after the first read, because they could overtake one that it missed.
+        // Ignore items with random ids that were created after the enqueued range was read. They could otherwise
+        // overtake an earlier item that the read missed.
         positions.AddRange(unordered.Places.Where(one => one.Item.CreateRevision <= enqueued.Revision));
         return new QueueFront(
             [
@@ -64,7 +69,10 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         static long Created(KeyValue item) => item.CreateRevision;
     }
 
-    /// <summary>Whether a failed item's delay holds a lease, which will end by itself.</summary>
+    /// <summary>
+    /// Whether the retry delay of any failed item uses a lease. Such a lease expires by itself, which frees part of the
+    /// user's lease quota.
+    /// </summary>
     public async Task<bool> HasLeasedDelayAsync(CancellationToken cancel)
     {
         var markers = await client.ListAsync(keys.MarkersOf(keys.Scheduled), KeysOnly with { Limit = 1 }, cancel)
@@ -97,7 +105,9 @@ internal sealed class QueueReader(KvorumClient client, QueueKeys keys)
         }
     }
 
-    /// <returns>The held items, and the first failed ones whose delay is over.</returns>
+    /// <returns>
+    /// The <see cref="ItemState.Held"/> items, and the first failed items whose retry delay has expired.
+    /// </returns>
     private async Task<QueueFront> ReadScheduledAsync(IReadOnlySet<Bytes> unmovable, CancellationToken cancel)
     {
         var range = keys.Scheduled;

@@ -1,16 +1,18 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Makes one idle consumer wait for an item, with a single watch and no stored keys. A node ends that watch when it is
-/// this consumer's turn. etcd and releases up to 0.4 send every change instead. There, a consumer that has lost a race
-/// backs off randomly, and ignores items that others take meanwhile.
+/// Lets one idle consumer wait for an item, using a single watch and no stored keys. A node wakes the waiting consumers
+/// one at a time, by ending their watches. etcd and releases up to 0.4 instead send every change to all of them. With
+/// those servers, a consumer that has lost a race backs off for a random time, and ignores items that other consumers
+/// take meanwhile.
 /// </summary>
 internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
 {
     public static readonly TimeSpan BackoffMax = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The maximum wait before the queue is read again, because the last read may have missed a timed delay.
+    /// The maximum wait before the queue is read again. A retry delay that is timed by the clock expires without a
+    /// watch event, and the last read may have missed such an item.
     /// </summary>
     public static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 

@@ -3,18 +3,28 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Client;
 
-/// <summary>Runs a handler for the items of a queue, through outages, lost items and failing handlers.</summary>
-/// <param name="take">Waits for an item. The token ends the wait, and marks an orderly stop for the item.</param>
+/// <summary>
+/// Runs a handler for each item of a queue, and keeps running despite outages, lost reservations and failing handlers.
+/// </summary>
+/// <param name="take">
+/// Waits for an item and reserves it. The token cancels the wait. It also signals a graceful shutdown to the taken
+/// item, whose attempt is then not counted.
+/// </param>
 internal sealed class QueueWorker<T>(
     KvorumClient client, QueueKeys keys, Func<CancellationToken, Task<TakenItem<T>>> take,
     Func<TakenItem<T>, CancellationToken, Task> handler)
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>The next item is probably readable, but an item that cannot move must not cause a busy loop.</summary>
+    /// <summary>
+    /// The pause after an unreadable item. It is short because the next item is probably readable, but it prevents a
+    /// busy loop if the unreadable item cannot be moved.
+    /// </summary>
     private static readonly TimeSpan UnreadablePause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>1 from a failed take to the next successful one, so that a lasting refusal is one warning.</summary>
+    /// <summary>
+    /// 1 from a failed take until the next successful one, so that a persistent failure logs only one warning.
+    /// </summary>
     private int _isFailing;
 
     /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
@@ -81,7 +91,7 @@ internal sealed class QueueWorker<T>(
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // Disposing the item returns it to the queue without using the attempt.
+            // The worker is stopping. Disposing the item below returns it to the queue without counting the attempt.
         }
         catch (OperationCanceledException e) when (taken.Lost.IsCancellationRequested)
         {
@@ -102,7 +112,8 @@ internal sealed class QueueWorker<T>(
     /// <summary>Completes a finished job. It tries once even during a stop, so that the job is not repeated.</summary>
     private async Task CompleteAsync(TakenItem<T> taken, CancellationToken retries)
     {
-        // If the handler's own completion failed, another one would remove the item without the handler's steps.
+        // Do nothing if the handler has disposed the item or tried to complete it. If that try failed, completing it
+        // here would remove the item without running the handler's transaction steps.
         if (taken.IsSettled)
         {
             return;

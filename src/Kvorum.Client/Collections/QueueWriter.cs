@@ -5,7 +5,9 @@ namespace Kvorum.Client;
 /// <summary>Adds items to a queue, and moves those that failed. Thread-safe.</summary>
 internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 {
-    /// <summary>After so many attempts an item goes behind the items that wait.</summary>
+    /// <summary>
+    /// After this many failed attempts, an item loses its position and moves behind the waiting items.
+    /// </summary>
     public const int AttemptsInPlace = 2;
 
     public static readonly TimeSpan DelayMax = TimeSpan.FromMinutes(5);
@@ -14,19 +16,23 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         new() { IsKeysOnly = true, IsDescending = true, Limit = 1, SkipsCount = true };
 
     /// <summary>
-    /// Set once an enqueue was refused. Later ones read the last stamp first, because a condition on a range needs read
-    /// permission, a quota of work and a larger request.
+    /// Set once the cluster has refused a conditional enqueue. Later enqueues read the highest timestamp first, and
+    /// then write without a range condition. Such a condition needs read permission, counts against the user's work
+    /// quota, and makes the request larger.
     /// </summary>
     private volatile bool _readsFirst;
 
     private volatile bool _isReadDenied;
 
-    /// <summary>The stamp of a recent write, which is ahead of a clock that lags.</summary>
+    /// <summary>
+    /// The timestamp of a recent enqueue. The next one starts above it, even if this machine's clock lags.
+    /// </summary>
     private long _lastStamp;
 
     /// <summary>
-    /// Items leave in the order of their stamps. The clock only proposes one; the write checks that no item has a
-    /// higher one, so the order does not depend on any clock.
+    /// Enqueues the values. Items are dequeued in the order of the timestamps in their keys. The local clock only
+    /// suggests a timestamp, which is raised if an existing item has a higher one, so the order does not depend on any
+    /// clock.
     /// </summary>
     public async Task AppendAsync(IReadOnlyList<Bytes> values, CancellationToken cancel)
     {
@@ -40,7 +46,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
                     .Else(Step.List(later, Last));
                 var result = await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false);
 
-                // An item that comes in between is from an enqueue that overlaps this one.
+                // If a later timestamp exists, append right after it without checking the range again. Any item that is
+                // added in between comes from a concurrent enqueue, so either order is correct.
                 if (result.Succeeded || (result.Steps is [{ Item: { } last }]
                     && await TryAppendAsync(values, StampAfter(last), letter: null, cancel).ConfigureAwait(false)))
                 {
@@ -49,7 +56,8 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
             }
             catch (KvorumRefusedException)
             {
-                _readsFirst = true; // If the cause is another, it is thrown below.
+                // Fall back to reading first. If the refusal has another cause, the code below throws it again.
+                _readsFirst = true;
             }
         }
 
@@ -77,8 +85,11 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return true;
     }
 
-    /// <summary>Moves an item to the dead letters, or behind the others for a delay.</summary>
-    /// <param name="guard">Its conditions show that the item is the caller's to move.</param>
+    /// <summary>
+    /// Moves a failed item. Depending on its attempts, it returns to the front, goes behind the other items with a
+    /// retry delay, or becomes a dead letter.
+    /// </summary>
+    /// <param name="guard">Creates a transaction whose conditions ensure that no other consumer has the item.</param>
     /// <param name="attempts">The number of failed attempts.</param>
     /// <returns>The item's new key; null if the conditions failed.</returns>
     public async Task<Bytes?> FailAsync(Func<Transaction> guard, KeyValue item, long attempts, int? attemptsMax)
@@ -115,14 +126,17 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return await MoveAsync(guard(), item, KeyOf(id with { IsTimed = true })).ConfigureAwait(false);
     }
 
-    /// <summary>Returns a taken item to the front. Only a new key can take back an attempt.</summary>
+    /// <summary>
+    /// Returns a taken item to the front of the queue. The item gets a new key, because attempts are counted by the
+    /// key's version, which cannot be lowered.
+    /// </summary>
     /// <param name="attempts">The number of attempts that remain counted.</param>
     public Task<Bytes?> ReturnAsync(Transaction guard, KeyValue item, long attempts) =>
         MoveAsync(guard, item, KeyOf(new QueueId(ItemState.Retry, item.ModRevision, attempts)));
 
     /// <summary>
-    /// Takes back an attempt while the client is being disposed. The work may still be running, so the item stays
-    /// reserved until its lease ends.
+    /// Undoes the count of the current attempt while the client is being disposed. The item's work may still be
+    /// running, so the item stays reserved until its lease is revoked or expires.
     /// </summary>
     public Task RefundAsync(Reservation own)
     {
@@ -137,7 +151,10 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
     public Bytes KeyOf(QueueId id) => QueueKeys.Join(keys.Items, id.ToString());
 
-    /// <summary>The marker is on a lease that ends with the delay, so consumers of every release wait for it.</summary>
+    /// <summary>
+    /// Moves an item and delays its retry. A marker key under <c>taken/</c> is attached to a lease that expires with
+    /// the delay, so consumers of every release skip the item until then.
+    /// </summary>
     private async Task<Bytes?> DelayAsync(Transaction guard, KeyValue item, Bytes to, TimeSpan delay)
     {
         var lease = await client.GrantFixedLeaseAsync(delay).ConfigureAwait(false);
@@ -167,7 +184,9 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     private Transaction WithMove(Transaction guard, KeyValue item, Bytes to) => guard.If(Condition.Missing(to))
         .Then(Step.Delete(item.Key), Step.Delete(keys.MarkerOf(item.Key)), Step.Put(to, item.Value, item.LeaseId));
 
-    /// <returns>Null if the ids must be random.</returns>
+    /// <returns>
+    /// The timestamp after that of the given item; null if there is none, in which case random ids must be used.
+    /// </returns>
     private static long? StampAfter(KeyValue last) =>
         QueueId.StampOf(last.Key.Span) is < QueueId.StampMax and var stamp ? stamp + 1 : null;
 
@@ -189,7 +208,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
     private Step[] PutsOf(string unique, IReadOnlyList<Bytes> values) =>
         [.. values.Select((value, index) => Step.Put(KeyOf(unique, index), value))];
 
-    /// <param name="stamp">Null for random ids.</param>
+    /// <param name="stamp">The timestamp for the items' ids; null to use random ids.</param>
     private async Task<bool> TryAppendAsync(
         IReadOnlyList<Bytes> values, long? stamp, KeyValue? letter, CancellationToken cancel)
     {
@@ -204,7 +223,7 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
         return (await client.CommitAsync(append, options: null, cancel).ConfigureAwait(false)).Succeeded;
     }
 
-    /// <summary>A stamp above those of all items that are already enqueued.</summary>
+    /// <summary>Returns a timestamp that is higher than those of all enqueued items.</summary>
     /// <returns>Null if the ids must be random.</returns>
     private async Task<long?> ReadStampAsync(CancellationToken cancel)
     {
@@ -215,14 +234,15 @@ internal sealed class QueueWriter(KvorumClient client, QueueKeys keys)
 
         try
         {
-            // etcd sorts a whole range to find its last key, so leave out the earlier stamps.
+            // List only the keys from the proposed timestamp on, because etcd sorts the entire range to find its last
+            // key.
             var stamp = ProposeStamp();
             var page = await client.ListAsync(StampedFrom(stamp), Last, cancel).ConfigureAwait(false);
             return page.Items is [var last] ? StampAfter(last) : stamp;
         }
         catch (KvorumRefusedException e) when (e.Reason == "PermissionDenied")
         {
-            _isReadDenied = true; // A producer needs only the permission to write.
+            _isReadDenied = true; // A producer may have only write permission, so fall back to random ids.
             client.Logger.QueueDoesWithout("ordered keys", e.Message);
             return null;
         }

@@ -2,7 +2,8 @@ namespace Kvorum.Client;
 
 /// <summary>An item that a consumer has reserved.</summary>
 /// <param name="OwnerKey">
-/// The key that represents the reservation: the marker, or the item's own key if it is <see cref="ItemState.Held"/>.
+/// The key that represents the reservation: the marker key under <c>taken/</c>, or the item's own key if the item is
+/// <see cref="ItemState.Held"/>.
 /// </param>
 /// <param name="Item">The item as of the reservation's write.</param>
 internal sealed record Reservation(LockOwnerKey OwnerKey, KeyValue Item, Bytes Marker, long Attempt)

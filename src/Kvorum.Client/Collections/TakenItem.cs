@@ -5,9 +5,9 @@ namespace Kvorum.Client;
 /// queue if it is disposed without that, or if this process fails. The reservation has the guarantees of a lock.
 /// </summary>
 /// <remarks>
-/// Disposing it without completing it is a failed attempt. After its first, the item returns to its place at once.
-/// After each further one it goes behind the items that wait, and is delayed: 2 s at first, then twice as long each
-/// time, up to 5 minutes.
+/// Disposing the item without completing it counts as a failed attempt. After the first failure, the item returns to
+/// its position at once. After each further failure, it goes behind the waiting items and is delayed: by 2 s at first,
+/// then twice as long each time, up to 5 minutes.
 /// </remarks>
 public sealed class TakenItem<T> : HeldLock
 {
@@ -38,14 +38,18 @@ public sealed class TakenItem<T> : HeldLock
     public T Value { get; }
 
     /// <summary>
-    /// The number of this attempt, from 1. It counts even if its consumer crashes, but not if it is stopping.
+    /// The number of this attempt, starting at 1. An attempt is counted even if its consumer crashes, but not if it is
+    /// interrupted by a graceful shutdown.
     /// </summary>
     public long Attempt => _own.Attempt;
 
-    /// <summary>Whether the holder has disposed the item, or has tried to complete it.</summary>
+    /// <summary>Whether the consumer has disposed the item, or has tried to complete it.</summary>
     internal bool IsSettled => _isCompleting || _isReleased;
 
-    /// <summary>Compares the mod revision, because the next consumer of a held item writes the same key.</summary>
+    /// <summary>
+    /// Compares the mod revision rather than the create revision, because the next consumer of an
+    /// <see cref="ItemState.Held"/> item may rewrite the same key.
+    /// </summary>
     private protected override Condition HeldCondition => Condition.ModRevision(Key, Token);
 
     private protected override bool HasLeftKey => _isReleased && !_own.IsMarked;
@@ -61,7 +65,8 @@ public sealed class TakenItem<T> : HeldLock
     {
         _isCompleting = true;
 
-        // Deleting the marker also fences a consumer of an older release, which does not know that an item is held.
+        // Always delete the marker key. A consumer of an older release does not recognize the Held state, and may have
+        // reserved the item too. Deleting its marker makes its own completion fail.
         var complete = new Transaction().Then(Step.Delete(_own.Item.Key), Step.Delete(_own.Marker))
             .Then([.. steps ?? []]);
         await CommitAsync(complete, options: null, cancel).ConfigureAwait(false);
@@ -74,11 +79,12 @@ public sealed class TakenItem<T> : HeldLock
         await EndAttemptAsync().ConfigureAwait(false);
         if (_client.IsClosing)
         {
-            await _refund.Value.ConfigureAwait(false); // The refund needs the lease, which is revoked next.
+            // Wait for the write that undoes the attempt's count, because it needs the lease, which is revoked next.
+            await _refund.Value.ConfigureAwait(false);
         }
     }
 
-    /// <summary>Takes back the attempt if the client is disposed during an orderly stop.</summary>
+    /// <summary>Undoes the count of this attempt if the client is disposed during a graceful shutdown.</summary>
     private async Task RefundAsync()
     {
         BackgroundCalls.Begin();

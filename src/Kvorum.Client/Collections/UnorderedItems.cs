@@ -18,7 +18,8 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
 
     /// <param name="rival">The queue position of the first item whose id is not random.</param>
     /// <returns>
-    /// The first available items, and the position up to which all items that were never taken are known.
+    /// The first available items with their queue positions, and the position up to which the scan has found every item
+    /// that was never taken.
     /// </returns>
     public async Task<(List<(KeyValue Item, long Place)> Places, long KnownTo)> ReadAsync(
         long rival, IReadOnlySet<Bytes> skipped, CancellationToken cancel)
@@ -95,6 +96,6 @@ internal sealed class UnorderedItems(KvorumClient client, QueueKeys keys)
         return (free, [.. kept, .. known.Skip(at)]);
     }
 
-    /// <param name="Keys">In the order of the queue.</param>
+    /// <param name="Keys">The keys that the scan found, in queue order.</param>
     private sealed record Scan(Bytes[] Keys, long KnownTo, CancellationToken Replaced);
 }

@@ -19,7 +19,9 @@ internal sealed class ValueCodec<T>
         : _serializer is JsonValueSerializer<T> serializer ? (Bytes)serializer.Json.Write(value, _policy)
         : _serializer.Serialize(value);
 
-    /// <param name="isStored">False for a lookup.</param>
+    /// <param name="isStored">
+    /// False if the member is only looked up or removed, which skips the round-trip check.
+    /// </param>
     public MemberBytes EncodeMember(T member, bool isStored) =>
         member is not null && _serializer is JsonValueSerializer<T> serializer
             ? serializer.Json.WriteMember(member, isStored, _policy)
@@ -28,7 +30,7 @@ internal sealed class ValueCodec<T>
     /// <param name="value">The stored value or, for a set, the end of the key.</param>
     /// <param name="key">The key that holds the value.</param>
     /// <param name="revision">The revision that wrote the value.</param>
-    /// <exception cref="KvorumUnreadableValueException">The serializer does not understand it.</exception>
+    /// <exception cref="KvorumUnreadableValueException">The value cannot be deserialized.</exception>
     public T Decode(Bytes value, Bytes key, long revision)
     {
         try

@@ -11,7 +11,10 @@ public record CallOptions
     /// </summary>
     public TimeSpan? Timeout { get; init; }
 
-    /// <summary>Is called whenever data arrives. It marks a scan's read, whose timeout excludes transfers.</summary>
+    /// <summary>
+    /// Called whenever part of a large response arrives. Scans set it, which also excludes the time of transfers from
+    /// the read's timeout.
+    /// </summary>
     internal Action? OnData { get; init; }
 }
 
@@ -78,8 +81,8 @@ public sealed record PutOptions : CallOptions
     /// <summary>
     /// The key's time to live, rounded up to whole seconds and at least about 1.5 election timeouts. The key gets its
     /// own lease, which is not renewed. A later write of the key removes or replaces the expiry. Null for no expiry.
-    /// Cannot be combined with <see cref="LeaseId"/>. It takes one request from cluster version 5, and up to three on
-    /// older clusters and etcd.
+    /// Cannot be combined with <see cref="LeaseId"/>. The put takes one request on cluster version 5 or later, and up
+    /// to three on older clusters and etcd.
     /// </summary>
     public TimeSpan? Ttl { get; init; }
 }
@@ -100,8 +103,8 @@ public sealed record LeaseOptions : CallOptions
     public bool ProtectsWork { get; init; }
 
     /// <summary>
-    /// Also sends the grant to the other endpoints if the first is silent for 400 ms, and takes the earliest response.
-    /// Locks use this, so that one silent node does not use up a short wait.
+    /// Also sends the grant to the other endpoints if the first has not responded within 400 ms, and uses the earliest
+    /// response. Locks set this, so that one unresponsive node does not use up a short acquisition timeout.
     /// </summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public bool IsHedged { get; init; }

@@ -67,8 +67,9 @@ public sealed class Transaction
     public Transaction Else(params Step[] steps) => Else(new ReadOnlySpan<Step>(steps));
 
     /// <summary>
-    /// Returns a copy in which neither branch runs unless the condition holds. If it does not hold, the result has not
-    /// succeeded, and neither has its only step, a <see cref="Step.Run"/>.
+    /// Returns a copy in which neither branch runs unless the condition holds. The original else-branch is nested in a
+    /// <see cref="Step.Run"/> that tests the condition again. A failed condition therefore shows as a result in which
+    /// both the outer and the nested transaction did not succeed.
     /// </summary>
     internal Transaction OnlyWhile(Condition condition)
     {
@@ -137,8 +138,8 @@ public sealed class Step
 /// <param name="Succeeded">Every condition held.</param>
 /// <param name="Revision">The store's revision after the transaction.</param>
 /// <param name="Steps">
-/// One result for each step of the branch taken, in order. Empty if the call was retried after a lost response of over
-/// 64 KiB: the cluster then records that the transaction was applied, but not what it read.
+/// One result for each step of the branch taken, in order. It is empty if a response of over 64 KiB was lost and the
+/// call was retried, because the cluster then remembers only that the transaction was applied, not what it read.
 /// </param>
 public sealed record TransactionResult(bool Succeeded, long Revision, IReadOnlyList<StepResult> Steps)
 {

@@ -5,8 +5,8 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Grants a client's leases, and revokes those that nobody uses: in the background until the cluster confirms it, and a
-/// last time when the client is disposed. Thread-safe.
+/// Grants a client's leases, and revokes the unused ones. A revocation is retried in the background until the cluster
+/// confirms it, and once more when the client is disposed. Thread-safe.
 /// </summary>
 internal sealed class ClientLeases(RetryingInvoker invoker)
 {
@@ -21,7 +21,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     private readonly object _lock = new();
     private readonly Queue<long> _waiting = [];
 
-    /// <summary>The leases that must not outlive the client, each with what must precede its revocation.</summary>
+    /// <summary>
+    /// The leases to revoke when the client is disposed, each with an action that must complete before its revocation.
+    /// </summary>
     private readonly Dictionary<long, Func<Task>> _ending = [];
 
     /// <summary>The leases that the client's disposal left to expire. Nothing revokes them afterwards.</summary>
@@ -69,7 +71,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
-    /// <summary>Revokes in the background, one lease at a time.</summary>
+    /// <summary>Queues a lease for revocation in the background, where leases are revoked one at a time.</summary>
     public void Abandon(long id)
     {
         lock (_lock)
@@ -84,7 +86,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
             _waiting.Enqueue(id);
             if (_waiting.Count == 1)
             {
-                // The unsafe variant keeps the revocations out of this caller's trace.
+                // UnsafeQueueUserWorkItem does not flow the execution context, which keeps the revocations out of this
+                // caller's trace.
                 ThreadPool.UnsafeQueueUserWorkItem(first => _ = RevokeWaitingAsync(first), id, preferLocal: false);
             }
         }
@@ -102,7 +105,10 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
     /// <inheritdoc cref="KvorumClient.LeaveLocksToExpire"/>
     public void LeaveLocksToExpire() => _leavesLocks = true;
 
-    /// <summary>Ends the client's calls, tells the holders, and then revokes. The task never fails.</summary>
+    /// <summary>
+    /// Cancels the client's calls, notifies the owners of the leases that end with the client, and then revokes those
+    /// leases. The task never fails.
+    /// </summary>
     /// <param name="limit">How long the caller waits before it closes the connections.</param>
     public Task CloseAsync(TimeSpan limit)
     {
@@ -113,7 +119,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
             ending = [.. _ending];
         }
 
-        // Those that are ready go first, so that a hanging grant or callback holds up no other lease.
+        // Start every lease's preparation, and revoke first the leases whose preparation is complete. A hanging grant
+        // or callback then delays no other lease.
         var left = ending.Select(one => (Id: one.Key, Ready: one.Value())).OrderBy(one => !one.Ready.IsCompleted);
         var options = new ParallelOptions { MaxDegreeOfParallelism = ClosingCallsMax };
         return ending.Length == 0 ? Task.CompletedTask : Parallel.ForEachAsync(left.ToList(), options, async (one, _) =>
@@ -136,7 +143,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         return Task.WhenAll((onClosing ?? Nothing)(), lease.AnnounceReleaseAsync());
     }
 
-    /// <param name="beforeEnd">Null if the lease may outlive the client.</param>
+    /// <param name="beforeEnd">
+    /// The action to run before the client's disposal revokes the lease; null if the lease may outlive the client.
+    /// </param>
     /// <exception cref="ObjectDisposedException">The client is being disposed.</exception>
     private void Assign(long id, Func<Task>? beforeEnd)
     {
@@ -159,7 +168,10 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
-    /// <summary>Cancelling ends only the wait, because a revocation could overtake a cancelled request.</summary>
+    /// <summary>
+    /// Grants a lease. Cancellation stops only the wait: the request continues, and the lease is revoked afterwards. If
+    /// the request were cancelled, the revocation could arrive before it and leave the lease behind.
+    /// </summary>
     /// <returns>The time to live that was granted.</returns>
     private async Task<TimeSpan> GrantAsync(long id, TimeSpan ttl, CallOptions? options, CancellationToken cancel)
     {
@@ -212,7 +224,8 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
 
             if (method.IsHedged)
             {
-                // A short wait has no time for another request, and a node grants at least the requested time.
+                // Do not read the granted TTL, because a hedged grant has no time for another request. Assuming the
+                // requested TTL is safe, because a node grants at least that much.
                 return TimeSpan.FromSeconds(seconds);
             }
 
@@ -257,7 +270,7 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
         }
     }
 
-    /// <returns>False if another try may help.</returns>
+    /// <returns>False if the revocation should be retried.</returns>
     private async Task<bool> TryRevokeAsync(long id, TimeSpan? timeout = null)
     {
         if (_expiring.ContainsKey(id))

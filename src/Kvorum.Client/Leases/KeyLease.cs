@@ -34,8 +34,8 @@ internal static class KeyLease
     public static bool IsOf(Bytes key, long leaseId) => leaseId != 0 && (leaseId ^ OwnIdOf(key)) >> DrawnBits == 0;
 
     /// <summary>
-    /// Whether a client created the lease for this key, so that the cluster does not revoke it when the key is
-    /// detached.
+    /// Whether a client, rather than a node, created the lease for this key. The cluster does not revoke such a lease
+    /// when the key is detached from it, so the client must.
     /// </summary>
     public static bool NeedsRevoke(Bytes key, long leaseId) =>
         IsOf(key, leaseId) && (leaseId ^ OwnIdOf(key)) >> SerialBits != 0;

@@ -18,7 +18,10 @@ public sealed class Lease : IAsyncDisposable
     /// <summary>The pause after a failed renewal.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a call waits for the holder's callbacks, which may themselves wait for that call.</summary>
+    /// <summary>
+    /// How long a call waits for the callbacks of <see cref="Lost"/>. The wait is limited, because a callback may
+    /// itself be waiting for that call.
+    /// </summary>
     private static readonly TimeSpan CallbackWaitMax = TimeSpan.FromSeconds(1);
 
     private readonly RetryingInvoker _invoker;
@@ -33,7 +36,7 @@ public sealed class Lease : IAsyncDisposable
     private int _isDisposed;
     private volatile Func<Task>? _onClosing;
 
-    /// <summary><see cref="Lost"/> fired because of a release, not a loss.</summary>
+    /// <summary>Whether <see cref="Lost"/> fired because the lease was released on purpose, rather than lost.</summary>
     private volatile bool _isReleased;
 
     internal Lease(RetryingInvoker invoker, ClientLeases leases, long id, TimeSpan ttl, long grantedAt)
@@ -77,10 +80,13 @@ public sealed class Lease : IAsyncDisposable
         }
     }
 
-    /// <summary>The cluster that granted it was restored or replaced.</summary>
+    /// <summary>Whether the cluster that granted the lease has been restored or replaced.</summary>
     internal bool IsReplaced => _replaced.IsCancellationRequested;
 
-    /// <summary>The holder's last step when the client is disposed; null unless the lease protects work.</summary>
+    /// <summary>
+    /// The action to run when the client is disposed; null unless the lease belongs to a held lock or a reserved queue
+    /// item.
+    /// </summary>
     internal Func<Task>? OnClosing => _onClosing;
 
     private bool IsOver => Volatile.Read(ref _isDisposed) != 0 || Lost.IsCancellationRequested;
@@ -103,7 +109,7 @@ public sealed class Lease : IAsyncDisposable
         _onReplaced.Unregister();
         _stop.Dispose();
 
-        // The holder must be notified before the revocation admits another holder.
+        // Fire Lost before revoking, because the revocation lets another process acquire a lock on this lease.
         await AnnounceReleaseAsync().ConfigureAwait(false);
         if (_isReleased || IsReplaced)
         {
@@ -111,26 +117,36 @@ public sealed class Lease : IAsyncDisposable
         }
         else
         {
-            _leases.Abandon(Id); // It may exist, but the cluster is probably unreachable.
+            // The lease was lost but may still exist. Revoke it in the background, because the cluster is probably
+            // unreachable.
+            _leases.Abandon(Id);
         }
     }
 
     public override string ToString() => Id.ToString("x", CultureInfo.InvariantCulture);
 
-    /// <summary>Marks the lease as that of a held lock or item, and sets <see cref="OnClosing"/>.</summary>
+    /// <summary>
+    /// Marks the lease as belonging to a held lock or a reserved queue item, and sets <see cref="OnClosing"/>.
+    /// </summary>
     internal void Protect(Func<Task> onClosing) => _onClosing = onClosing;
 
-    /// <summary>Fires <see cref="Lost"/> for a release, and gives its callbacks a moment to run.</summary>
+    /// <summary>
+    /// Fires <see cref="Lost"/> for a deliberate release, and waits up to a second for its callbacks.
+    /// </summary>
     internal Task AnnounceReleaseAsync()
     {
         _isReleased |= !Lost.IsCancellationRequested;
-        return WaitForCallbacksAsync(ReleaseAsync()); // The source stays usable for callbacks that still run.
+
+        // The token source is never disposed, because callbacks may still be running after this wait.
+        return WaitForCallbacksAsync(ReleaseAsync());
     }
 
-    /// <summary>Fires <see cref="Lost"/> now. Its callbacks run on a thread that nothing waits for.</summary>
+    /// <summary>
+    /// Fires <see cref="Lost"/> at once. Its callbacks run on a separate thread, and are not awaited.
+    /// </summary>
     internal void Lose(string reason) => _ = StartLosingAsync(reason);
 
-    /// <summary>Fires <see cref="Lost"/>, and gives its callbacks and linked tokens a moment to run.</summary>
+    /// <summary>Fires <see cref="Lost"/>, and waits up to a second for its callbacks and linked tokens.</summary>
     internal Task LoseAsync(string reason) => WaitForCallbacksAsync(StartLosingAsync(reason));
 
     /// <summary>Fires <see cref="Lost"/>, and runs its callbacks on this thread.</summary>
@@ -142,7 +158,7 @@ public sealed class Lease : IAsyncDisposable
         }
 
         _invoker.Leases.Remove(this);
-        _leases.Forget(Id); // Its holder may never dispose it.
+        _leases.Forget(Id); // Stop tracking the lease here, because its owner may never dispose it.
         _invoker.Logger.LeaseLost(ToString(), reason);
         try
         {
@@ -154,7 +170,9 @@ public sealed class Lease : IAsyncDisposable
         }
     }
 
-    /// <param name="askedAt">When the renewal was sent. One that was sent later may have been confirmed first.</param>
+    /// <param name="askedAt">
+    /// When the renewal was sent. It is ignored if a renewal that was sent later has already been confirmed.
+    /// </param>
     internal void OnRenewed(long askedAt)
     {
         for (var known = Volatile.Read(ref _renewedAt); known < askedAt; known = Volatile.Read(ref _renewedAt))
@@ -179,7 +197,9 @@ public sealed class Lease : IAsyncDisposable
         var losing = Task.Factory.StartNew(
             () => LoseOnThisThread(reason), CancellationToken.None, TaskCreationOptions.LongRunning,
             TaskScheduler.Default);
-        SpinWait.SpinUntil(() => IsOver || losing.IsCompleted); // The token changes before any callback runs.
+
+        // Wait until the token is cancelled. This cannot block on a callback, because callbacks run only afterwards.
+        SpinWait.SpinUntil(() => IsOver || losing.IsCompleted);
         return losing;
     }
 

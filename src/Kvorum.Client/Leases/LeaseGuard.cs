@@ -16,7 +16,8 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
     private const int BatchMax = BlockingCall.FrameBytesMax / 32;
 
     /// <summary>
-    /// A renewal counts as late when less than this fraction of the TTL is left. It is normally sent at two thirds.
+    /// A renewal counts as late when less than this fraction of the TTL is left. It is normally sent when two thirds
+    /// are left.
     /// </summary>
     private const double LateShare = 0.6;
 
@@ -27,7 +28,9 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
     private readonly object _lock = new();
     private bool _isWatching;
 
-    /// <summary>Counts failed attempts, so that each goes to the next endpoint.</summary>
+    /// <summary>
+    /// The number of failed attempts. It offsets the endpoint index, so that each retry uses the next endpoint.
+    /// </summary>
     private int _failures;
 
     public void Add(Lease lease)
@@ -73,7 +76,8 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
                 }
             }
 
-            // Without a backlog the cluster is the cause, and the ordinary renewals are already trying.
+            // Renew on a dedicated thread only if the thread pool has a backlog. Otherwise the delay is caused by the
+            // cluster, and the ordinary renewals are already retrying.
             if (late.Count > 0 && ThreadPool.PendingWorkItemCount > 0 && renewing is not { IsAlive: true }
                 && !invoker.Closing.IsCancellationRequested)
             {
@@ -110,7 +114,7 @@ internal sealed class LeaseGuard(RetryingInvoker invoker, KvorumClientOptions op
         if (endpoint.Url == KvorumClientOptions.InProcessUrl)
         {
             _failures++;
-            return; // An embedded node depends on the same starved thread pool.
+            return; // Skip an embedded node, which could not respond because it uses the same starved thread pool.
         }
 
         foreach (var batch in late.OrderBy(lease => lease.Left).Chunk(BatchMax))

@@ -52,7 +52,10 @@ public class HeldLock : IAsyncDisposable
 
     internal long LeaseId => _lease.Id;
 
-    /// <summary>The key outlives this holder, so that its existence no longer shows that the lock is held.</summary>
+    /// <summary>
+    /// Whether this holder has given up the lock although its key may still exist, so that a condition on the key
+    /// cannot detect the release.
+    /// </summary>
     private protected virtual bool HasLeftKey => false;
 
     /// <summary>
@@ -66,7 +69,8 @@ public class HeldLock : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(transaction);
         if (_lease.IsReplaced || HasLeftKey)
         {
-            throw LostException(); // A restore may have brought back the key of a lock that had moved on.
+            // Do not rely on the key: a restore may have brought it back after the lock passed to another holder.
+            throw LostException();
         }
 
         var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
@@ -125,7 +129,7 @@ public class HeldLock : IAsyncDisposable
 
     private protected virtual Task BeforeReleaseAsync() => Task.CompletedTask;
 
-    /// <summary>Fires <see cref="Lost"/>. It must precede any write that lets another holder in.</summary>
+    /// <summary>Fires <see cref="Lost"/>. Call it before any write that lets another holder acquire the lock.</summary>
     private protected Task AnnounceReleaseAsync() => _lease.AnnounceReleaseAsync();
 
     private KvorumLockLostException LostException() => new(

@@ -8,8 +8,8 @@ namespace Kvorum.Client;
 /// </summary>
 /// <remarks>
 /// <para>At every revision there is at most one leader: the longest-waiting candidate. The cluster refuses guarded
-/// writes (<see cref="HeldLock.CommitAsync"/>) from former leaders. A failed leader is replaced after its time to live,
-/// and one that resigns immediately.</para>
+/// writes (<see cref="HeldLock.CommitAsync"/>) from former leaders. A leader that resigns is replaced immediately, and
+/// a failed leader after its time to live.</para>
 /// <para>A paused leader may not learn in time that it was replaced. See <see cref="HeldLock"/> for how to guard
 /// against that.</para>
 /// <para><c>etcdctl elect</c> and etcd's Election service share the same queue.</para>
@@ -26,8 +26,8 @@ public sealed class LeaderElection
     private readonly LockQueue _queue;
 
     /// <param name="name">
-    /// Candidates have keys under <c>NAME/</c>. No lock may use this name. If permitted, each also names its account,
-    /// host and process in a key that starts with <c>NAME.candidate.</c>.
+    /// Candidates have keys under <c>NAME/</c>. No lock may use this name. If its permissions allow, each candidate
+    /// also stores its account, host and process in a key that starts with <c>NAME.candidate.</c>.
     /// </param>
     /// <param name="ttl">
     /// How long it takes to replace a failed leader. A live leader survives a pause or disconnection of about two

@@ -7,9 +7,10 @@ internal static class LeasedWork
     /// Its token fires when the caller cancels or the lease ends. Its result takes ownership of the lease; if the
     /// result is null, the lease is revoked.
     /// </param>
-    /// <param name="limit">How long the work is restarted after outages; null for no limit.</param>
+    /// <param name="limit">Limits how long the work is retried during outages; null for no limit.</param>
     /// <exception cref="KvorumUnavailableException">
-    /// The cluster could not be reached in time. What the work did on its lease is undone, or will be when that ends.
+    /// The cluster could not be reached in time. Any keys that the work attached to its lease are deleted, at the
+    /// latest when the lease expires.
     /// </exception>
     public static Task<T?> RunAsync<T>(
         KvorumClient client, TimeSpan ttl, Func<Lease, CancellationToken, Task<T?>> work, CancellationToken cancel,
@@ -45,7 +46,8 @@ internal static class LeasedWork
                 !cancel.IsCancellationRequested && !client.IsClosing && HasEnded(lease)
                 && e is OperationCanceledException or KvorumRefusedException)
             {
-                // The process was paused, or the cluster unavailable, for longer than the lease's TTL.
+                // Retry with a new lease. This one was lost, as when the process was paused or the cluster was
+                // unavailable for longer than its TTL.
             }
             catch (OperationCanceledException e) when (e.Hides(cancel))
             {
@@ -76,7 +78,7 @@ internal static class LeasedWork
     }
 
     /// <param name="former">
-    /// The previous lease. It is revoked first, or the caller could wait behind its own key.
+    /// The previous lease. It is revoked first, because otherwise the caller could queue behind its own old key.
     /// </param>
     private static async Task<Lease> GrantAsync(
         KvorumClient client, TimeSpan ttl, Lease? former, WaitLimit? limit, CancellationToken cancel)
@@ -99,7 +101,10 @@ internal static class LeasedWork
             new() { EndsWithClient = true, Timeout = limit?.RequestTimeout, IsHedged = limit is { IsShort: true } };
     }
 
-    /// <summary>Makes an unknown outcome safe to retry: any key that was written expires with its lease.</summary>
+    /// <summary>
+    /// Converts an unknown outcome to an exception that is safe to retry. That is correct here, because any key that
+    /// was written is deleted with its lease.
+    /// </summary>
     private static KvorumUnavailableException Unavailable(KvorumOutcomeUnknownException e) =>
         new("No endpoint confirmed the request in time; nothing is held, and it is safe to retry.", e)
         {

@@ -17,7 +17,8 @@ internal static class LockClaim
     [
         ("account", Known(() => Environment.UserName)),
         ("host", Known(() => Environment.MachineName)),
-        ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)), // Not the command line: it may hold secrets.
+        // The command line is not used, because it may contain secrets.
+        ("process", Known(() => AppDomain.CurrentDomain.FriendlyName)),
     ];
 
     /// <param name="kind">lock, semaphore, reader-writer-lock or election.</param>

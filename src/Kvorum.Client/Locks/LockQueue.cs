@@ -44,7 +44,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
         catch (KvorumUnavailableException e) when (
             e.IsOutage && client.Options.WaitsThroughOutages && waiting?.Left > TimeSpan.Zero)
         {
-            // The lock was known to be held, and only the final check timed out, so report an ordinary timeout.
+            // Another contender was known to hold the lock, and only the final check failed, so report an ordinary
+            // timeout.
             span?.SetOutcome(isAcquired: false);
             return null;
         }
@@ -162,7 +163,8 @@ internal sealed class LockQueue(KvorumClient client, string name, TimeSpan ttl, 
             }
             catch (KvorumRefusedException e)
             {
-                // A permission or a quota may allow only the candidate's own key.
+                // Fall back to putting only the candidate's own key, which may be all that its permissions or quota
+                // allow.
                 _isClaimRefused = e.Reason == "PermissionDenied";
             }
         }

@@ -1,6 +1,9 @@
 namespace Kvorum.Client;
 
-/// <summary>How long a caller waits for a lock, and for the responses that are still missing then.</summary>
+/// <summary>
+/// The time limits of a lock acquisition: the caller's wait, and a grace period for requests that are still in flight
+/// when that wait is over.
+/// </summary>
 internal sealed class WaitLimit : IDisposable
 {
     /// <summary>The longest delay of the framework's timers.</summary>
@@ -26,7 +29,8 @@ internal sealed class WaitLimit : IDisposable
         _beganAt = options.Time.GetTimestamp();
         _over = new CancellationTokenSource(wait, options.Time);
 
-        // The first request may have to connect and log in, also on a client whose idle connection was closed.
+        // Allow extra time for the first request, which may have to connect and log in. Even a client that was used
+        // before may have had its idle connection closed.
         var first = options.WaitGrace > Failover.DistantAttempt ? options.WaitGrace : Failover.DistantAttempt;
         _givenUp = new CancellationTokenSource(DelayOf(TimeSpan.Zero, first), options.Time);
     }
@@ -35,8 +39,8 @@ internal sealed class WaitLimit : IDisposable
     public CancellationToken Over => _over.Token;
 
     /// <summary>
-    /// The caller returns without the missing responses. It never fires for a single attempt, which the client's
-    /// timeout limits, nor for a command, which cannot clean up in the background.
+    /// Fires when the caller must return without waiting for requests in flight. It never fires for a zero wait, which
+    /// the client's timeout limits. Nor does it fire in the command-line tool, which cannot clean up in the background.
     /// </summary>
     public CancellationToken GivenUp => _givenUp.Token;
 
@@ -44,8 +48,8 @@ internal sealed class WaitLimit : IDisposable
     public bool IsShort => _wait > TimeSpan.Zero && _wait < _options.Timeout && _options.WaitsThroughOutages;
 
     /// <summary>
-    /// The timeout of the next request; null for the client's. Each endpoint gets a share of it, so a frozen node does
-    /// not use up the wait.
+    /// The timeout of the next request; null to use the client's. It is shortened to fit the remaining wait, and each
+    /// endpoint gets only a share of it, so one unresponsive node cannot use up the wait.
     /// </summary>
     public TimeSpan? RequestTimeout
     {
@@ -59,12 +63,13 @@ internal sealed class WaitLimit : IDisposable
     }
 
     /// <summary>
-    /// Gives the next request a grace period, so that a short wait acquires a free lock over a slow link.
+    /// Restarts the grace period after a response, so that even a short wait can acquire a free lock over a slow link.
     /// </summary>
     public void OnResponse() => _givenUp.CancelAfter(DelayOf(TimeSpan.Zero, _options.WaitGrace));
 
     /// <summary>
-    /// Shortens the grace period once another holder is known, because the final check is then optional.
+    /// Shortens the grace period once another contender is known to hold the lock. Reporting a timeout is then correct
+    /// even if the final check gets no response.
     /// </summary>
     public void OnHeld() => _givenUp.CancelAfter(DelayOf(_options.WaitGrace / 4, _options.WaitGrace / 4));
 

@@ -22,8 +22,11 @@ public sealed record UserLimits
     /// <summary>Requests per second on each node.</summary>
     public long? RequestsPerSecond { get; init; }
 
-    /// <summary>The keys and KiB that one writing transaction may examine.</summary>
-    /// <remarks>Without a quota: 5,000,000, or eight times the transaction's largest range if that is more.</remarks>
+    /// <summary>The work that one writing transaction may do, measured in keys and KiB examined.</summary>
+    /// <remarks>
+    /// Without a quota, the limit is 5,000,000, or eight times the work of the transaction's largest range if that is
+    /// more.
+    /// </remarks>
     public long? Work { get; init; }
 }
 

@@ -10,8 +10,8 @@ internal static class ClusterAddress
         ["Endpoints", "User", "Password", "Tls", "CaCert", "Cert", "Key", "Timeout", "PingInterval"];
 
     /// <summary>
-    /// Parses the text as plain endpoints if possible, because they allow more spellings than a connection string. The
-    /// client validates them later.
+    /// Parses the text as a list of endpoints if possible, and otherwise as a connection string. The list is tried
+    /// first because it accepts more URL forms. The client validates the endpoints later.
     /// </summary>
     public static KvorumClientOptions Parse(string endpoints)
     {
@@ -26,7 +26,7 @@ internal static class ClusterAddress
         }
         catch (ArgumentException)
         {
-            // Discard this error, because its message may quote a password.
+            // Fall through to the connection string parser. This error is discarded, because it may quote a password.
         }
 
         return KvorumClientOptions.Parse(endpoints);

@@ -71,8 +71,8 @@ internal sealed class ConnectionString
     private string? Find(string key) => _values.TryGetValue(key, out var value) ? (string)value : null;
 
     /// <summary>
-    /// Returns a value that is safe to quote in errors. It rejects one with '=', because after a wrong separator a
-    /// value includes the following settings.
+    /// Returns a setting's value if it is safe to quote in error messages. A value with '=' is rejected, because after
+    /// a mistyped separator it would contain the following settings, possibly including the password.
     /// </summary>
     private string? FindQuotable(string key, bool isPath = false)
     {
@@ -86,7 +86,7 @@ internal sealed class ConnectionString
 
     private IReadOnlyList<Uri> ReadEndpoints(bool hasTls)
     {
-        // Checked first, because other errors quote the endpoint, and this one may contain a password.
+        // Check for '=' and '@' first, because later errors quote the endpoint, and such text may contain a password.
         var text = Find("Endpoints") ?? "";
         if (text.AsSpan().ContainsAny('=', '@'))
         {

@@ -50,12 +50,15 @@ public sealed record KvorumClientOptions
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>
-    /// Makes collections throw <see cref="ArgumentException"/> for a value in which any member would be read back
-    /// changed. By default, a change in a computed or settable property only logs one warning per type and member.
+    /// Makes collections throw <see cref="ArgumentException"/> for a value in which any member would change in a
+    /// serialization round trip. By default, a change in a computed or settable property only logs one warning per type
+    /// and member.
     /// </summary>
     public bool RefusesChangedValues { get; init; }
 
-    /// <summary>Stands for an embedded node. Names under "invalid" never resolve (RFC 6761).</summary>
+    /// <summary>
+    /// The placeholder URL of an embedded node. Names in the domain "invalid" never resolve (RFC 6761).
+    /// </summary>
     internal static Uri InProcessUrl { get; } = new("http://embedded-node.invalid");
 
     /// <summary>Opens a connection to <see cref="InProcessUrl"/>.</summary>
@@ -67,18 +70,27 @@ public sealed record KvorumClientOptions
     /// <summary>Limits the TCP and TLS handshakes; null for <see cref="PingInterval"/>.</summary>
     internal TimeSpan? ConnectTimeout { get; init; }
 
-    /// <summary>Names the cause of a failure at an endpoint that has never responded, or returns null.</summary>
+    /// <summary>
+    /// Describes the cause of a failure at an endpoint that has never responded, or returns null if it is unknown.
+    /// </summary>
     internal Func<Uri, Exception, CancellationToken, Task<string?>>? Diagnose { get; init; }
 
-    /// <summary>Whether a call this old ends if <see cref="Diagnose"/> has named a cause for every endpoint.</summary>
+    /// <summary>
+    /// Decides from a call's age whether it should fail early. It is consulted only once <see cref="Diagnose"/> has
+    /// found a cause for every endpoint.
+    /// </summary>
     internal Func<TimeSpan, bool>? GivesUpAfter { get; init; }
 
-    /// <summary>False for commands, which report an outage by their exit code.</summary>
+    /// <summary>
+    /// Whether waits for locks, queue items and changes continue during an outage. False in the command-line tool,
+    /// which reports an outage by its exit code.
+    /// </summary>
     internal bool WaitsThroughOutages { get; init; } = true;
 
     /// <summary>
-    /// How long a wait for a lock or an item that has ended still waits for a response. A command exits afterwards, and
-    /// cannot give up its place in the background.
+    /// How long to wait for requests in flight after a wait for a lock or queue item has timed out or was cancelled. It
+    /// is longer in the command-line tool, which exits afterwards and so cannot remove its waiter's key in the
+    /// background.
     /// </summary>
     internal TimeSpan WaitGrace
     {
@@ -93,7 +105,7 @@ public sealed record KvorumClientOptions
     internal Func<Uri, CancellationToken, Task<IEnumerable<IPAddress>>> Resolve { get; init; } =
         EndpointUrl.ResolveAsync;
 
-    /// <summary>Where the user sets a client certificate, for error messages.</summary>
+    /// <summary>The name of the setting that holds the client certificate, for error messages.</summary>
     internal string CertificateSetting { get; init; } = $"{nameof(KvorumClientOptions)}.{nameof(Tls)}";
 
     /// <summary>Parses comma-separated URLs. An endpoint without a scheme uses HTTP.</summary>
@@ -116,7 +128,7 @@ public sealed record KvorumClientOptions
         return ConnectionString.Parse(connectionString);
     }
 
-    /// <summary>Omits the password.</summary>
+    /// <summary>Describes the options, without the password.</summary>
     public override string ToString() =>
         $"{nameof(KvorumClientOptions)} {{ Endpoints = {string.Join(',', Endpoints)}, Timeout = {Timeout}, "
         + $"PingInterval = {PingInterval}, Tls = {Tls}, User = {User} }}";
@@ -131,7 +143,10 @@ public sealed record KvorumClientOptions
             .Select(text => ParseUrl(text, defaultScheme))];
     }
 
-    /// <summary>As a <see cref="Uri"/>, HOST:PORT is relative, or has its host as the scheme.</summary>
+    /// <summary>
+    /// Returns a copy in which each <c>HOST:PORT</c> endpoint has an HTTP or HTTPS scheme. <see cref="Uri"/> parses
+    /// that form as a relative URL, or mistakes the host for the scheme.
+    /// </summary>
     internal KvorumClientOptions WithSchemes() => this with
     {
         Endpoints = [.. Endpoints.Select(url => url.OriginalString.Contains('/', StringComparison.Ordinal)
@@ -140,8 +155,9 @@ public sealed record KvorumClientOptions
     };
 
     /// <summary>
-    /// Those of a member's advertised URLs that may receive the password. Plaintext and local ones need an endpoint of
-    /// the same kind: a remote member's loopback URL leads to whatever listens on this machine.
+    /// Selects the URLs advertised by a member to which the password may be sent. A plaintext URL is allowed only if a
+    /// configured endpoint is plaintext too. A loopback URL is allowed only if a configured endpoint is local, because
+    /// a remote member's loopback URL would reach whatever listens on this machine.
     /// </summary>
     internal Uri[] SafeAmong(Uri[] advertised)
     {

@@ -12,7 +12,7 @@ public sealed record KeyChanges(long Revision, IReadOnlyList<KeyChange> Changes)
 /// <param name="Previous">
 /// The key before the change; null unless it was requested, existed and is not compacted.
 /// </param>
-/// <param name="IsDelete">The key was deleted, or its lease ended.</param>
+/// <param name="IsDelete">Whether the key was deleted, either directly or together with its lease.</param>
 public sealed record KeyChange(KeyValue Current, KeyValue? Previous, bool IsDelete)
 {
     public Bytes Key => Current.Key;

@@ -30,7 +30,9 @@ internal sealed class WatchStream : IDisposable
 
     public bool IsOpen => _reader is not null;
 
-    /// <summary>The history hints from the response headers; empty until the stream is open.</summary>
+    /// <summary>
+    /// The response headers that help to detect a restored or replaced cluster; empty until the stream is open.
+    /// </summary>
     public HistoryHints Hints => _response is null ? default : HistoryHints.Of(_response);
 
     /// <summary>Begins the watch; completes when the node has confirmed it.</summary>
@@ -43,7 +45,8 @@ internal sealed class WatchStream : IDisposable
             MessageReader<V3.WatchResponse> reader;
             await using (late.Token.Register(_end.Cancel).ConfigureAwait(false))
             {
-                // Never abandon the request, because an undisposed response would leave its watch running on the node.
+                // On timeout, cancel the request instead of just no longer waiting for it. Otherwise its response would
+                // never be disposed, and the watch would keep running on the node.
                 var asked = _requests.WriteAsync(request, _end.Token).MayBeAbandoned();
                 _response = await _endpoint.OpenAsync(EtcdMethods.Watch.Path, _requests, token, _end.Token, _metadata)
                     .ConfigureAwait(false);

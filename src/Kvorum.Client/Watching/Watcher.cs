@@ -77,7 +77,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             _parts.Clear(); // Discard fragments, because the new stream resends their entire revision.
             while (await NextAsync(stream, endpoint, end.Token, cancellationToken).ConfigureAwait(false) is { } batch)
             {
-                failures = batch.Changes.Count > 0 ? 0 : failures; // Only events prove that the node works.
+                // Only events reset the failure count, because only they prove that the node works.
+                failures = batch.Changes.Count > 0 ? 0 : failures;
                 if (batch.Changes.Count > 0 || _options.TellsProgress)
                 {
                     yield return batch;
@@ -201,7 +202,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         _invoker.Logger.WatchBroke(level, range, problem, next);
     }
 
-    /// <summary>Ends the watch if its position belongs to a cluster that was restored or replaced.</summary>
+    /// <summary>
+    /// Throws if the watch's start revision belongs to a cluster that has since been restored or replaced.
+    /// </summary>
     /// <param name="revision">The node's revision when it confirmed the watch.</param>
     private async Task CheckHistoryAsync(WatchStream stream, ulong cluster, long revision, CancellationToken cancel)
     {
@@ -215,7 +218,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         _invoker.History.Observe(_opened, cluster, revision, stream.Hints, isLinearizable: false);
         if (Revision < 0)
         {
-            _replaced = _invoker.History.Now.Replaced; // The watch has no start revision yet.
+            // The watch has no start revision yet, so an earlier restore does not affect it.
+            _replaced = _invoker.History.Now.Replaced;
         }
         else if (revision < Math.Min(Revision, _opened.Revision) && !_replaced.IsCancellationRequested)
         {
@@ -229,7 +233,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             throw new KvorumCompactedException(oldest) { IsClusterReplaced = true };
         }
 
-        _opened = _opened with { Replaced = _replaced }; // This stream itself may have revealed the new history.
+        // Opening this stream may itself have revealed a restore. Use the current token, so that the stream's later
+        // responses are not ignored as coming from the former cluster.
+        _opened = _opened with { Replaced = _replaced };
     }
 
     /// <summary>
@@ -309,7 +315,9 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             _parts.Clear();
         }
 
-        // Since 3.5.22, etcd reports no progress until it has reached the watch's first revision.
+        // The watch has caught up when a progress notification arrives. On etcd, also accept the watch's confirmation
+        // if there are no events to replay, because since 3.5.22 etcd sends no progress notification until it has
+        // reached the watch's start revision.
         _hasCaughtUp = response.Created
             ? endpoint.IsEtcd && response.Header.Revision <= Revision
             : _hasCaughtUp || response.Events.Count == 0;
@@ -317,7 +325,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
         {
             if (Revision >= 0)
             {
-                return new KeyChanges(Revision, []); // Any missed events follow.
+                // The watch was resumed, so keep its revision. Any missed events follow.
+                return new KeyChanges(Revision, []);
             }
 
             Volatile.Write(ref _revision, response.Header.Revision);
@@ -337,7 +346,8 @@ public sealed class Watcher : IAsyncEnumerable<KeyChanges>
             RangeEnd = Messages.ToPb(_range.End),
             StartRevision = Revision < 0 ? 0 : Revision + 1,
             PrevKv = _options.WithPrevious,
-            // Progress would make an idle consumer resume after events that were withheld.
+            // An idle queue consumer requests no progress notifications. They would advance its revision, so that after
+            // a reconnect it would skip events that the node had withheld.
             ProgressNotify = !_options.IsIdleConsumer,
             Fragment = true,
         };
