@@ -126,6 +126,9 @@ public static class AspireKvorumExtensions
         return HostShutdown.Track(services, new KvorumClient(configure?.Invoke(options) ?? options));
     }
 
-    /// <summary>Validating these empty options creates the client before any hosted service starts.</summary>
+    /// <summary>
+    /// An empty options type. Its validation at startup resolves the client, so that wrong settings fail before any
+    /// hosted service starts.
+    /// </summary>
     private sealed class StartupCheck;
 }

@@ -8,7 +8,7 @@ namespace Kvorum.Aspire.Client;
 /// </summary>
 public sealed class KvorumClientSettings
 {
-    /// <summary>In the format of <see cref="KvorumClientOptions.Parse(string)"/>.</summary>
+    /// <summary>The connection string, in the format of <see cref="KvorumClientOptions.Parse(string)"/>.</summary>
     public string? ConnectionString { get; set; }
 
     /// <summary>Omits the health check, which is named <c>Kvorum</c>, or <c>Kvorum_NAME</c> if keyed.</summary>

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace Kvorum.Aspire.Hosting;
 
 /// <summary>
-/// Healthy while any node is ready, which takes a quorum. A lost minority is not reported as degraded, because
-/// <c>WaitFor</c> would then hold back applications that the cluster can serve.
+/// Reports the cluster as healthy while any node is ready, which requires a quorum. The loss of a minority of nodes is
+/// not reported as degraded, because <c>WaitFor</c> would then delay applications that the cluster can serve.
 /// </summary>
 internal sealed class QuorumHealth(KvorumResource cluster) : IHealthCheck
 {

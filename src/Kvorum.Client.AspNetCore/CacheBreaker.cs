@@ -7,7 +7,10 @@ namespace Kvorum.Client;
 /// <param name="probeKey">A key that the cache's user may read.</param>
 internal sealed class CacheBreaker(KvorumClient client, Bytes probeKey)
 {
-    /// <summary>How long a call waits for the probe, so that one made just after the outage succeeds.</summary>
+    /// <summary>
+    /// How long a call waits for the background read before it fails fast. This lets a call succeed that is made just
+    /// after the outage has ended.
+    /// </summary>
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan ProbePause = TimeSpan.FromMilliseconds(100);

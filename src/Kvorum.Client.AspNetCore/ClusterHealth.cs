@@ -35,7 +35,7 @@ internal sealed class ClusterHealth(KvorumClient client, TimeSpan? timeout) : IH
         }
         catch (KvorumRefusedException e) when (e.Reason is "PermissionDenied")
         {
-            return []; // Some versions of etcd give their status only to root.
+            return []; // Some versions of etcd allow only the root user to read a node's status.
         }
     }
 }

@@ -142,7 +142,9 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
                 if (e is KvorumRefusedException && e.Message != refusal)
                 {
                     refusal = e.Message;
-                    _logger.SettingsAway(_prefix, refusal); // Waiting alone will not help.
+
+                    // Log each new refusal, because unlike an outage it will not go away by itself.
+                    _logger.SettingsAway(_prefix, refusal);
                 }
 
                 await Task.Delay(RetryPause, _options.Time, _stop.Token).ConfigureAwait(false);
@@ -164,7 +166,7 @@ internal sealed class ClusterSettings : ConfigurationProvider, IDisposable
     /// <summary>
     /// Applies all settings of one revision atomically, so that a reader never sees half of a transaction.
     /// </summary>
-    /// <returns>Whether any has changed.</returns>
+    /// <returns>Whether any setting has changed.</returns>
     private bool Apply(DistributedDictionary<string> settings)
     {
         lock (_taking)

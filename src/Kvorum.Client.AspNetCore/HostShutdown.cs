@@ -5,8 +5,8 @@ using Microsoft.Extensions.Hosting;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Tells a host's clients that its shutdown has timed out. The container then disposes them while work may still be
-/// running under their locks.
+/// If the host's shutdown times out, makes its clients leave their locks to expire instead of releasing them. The
+/// service container disposes the clients next, while work may still be running under those locks.
 /// </summary>
 internal sealed class HostShutdown : IHostedLifecycleService
 {
@@ -19,7 +19,8 @@ internal sealed class HostShutdown : IHostedLifecycleService
             return;
         }
 
-        // The first service stops last, and resolving one IHostedService still gives the application's own.
+        // Insert this hosted service first. Services stop in reverse order, so it stops last. Code that resolves a
+        // single IHostedService also still gets the application's own, because the last registration wins.
         services.AddSingleton<HostShutdown>();
         services.Insert(0, ServiceDescriptor.Singleton<IHostedService, HostShutdown>(
             provider => provider.GetRequiredService<HostShutdown>()));
@@ -42,7 +43,9 @@ internal sealed class HostShutdown : IHostedLifecycleService
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <param name="cancellationToken">Has fired if the host stopped waiting for its services.</param>
+    /// <param name="cancellationToken">
+    /// Already cancelled if the host timed out waiting for its services to stop.
+    /// </param>
     public Task StoppedAsync(CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)

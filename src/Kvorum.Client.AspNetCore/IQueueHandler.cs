@@ -5,9 +5,9 @@ public interface IQueueHandler<T>
     where T : notnull
 {
     /// <summary>
-    /// Processes one item. Returning completes it, unless the handler has called its <c>CompleteAsync</c> or disposed
-    /// it. Throwing fails the attempt, except during the host's shutdown.
+    /// Processes one item. When this method returns, the item is completed, unless the handler has already completed or
+    /// disposed it. If it throws, the attempt counts as failed, except during the host's shutdown.
     /// </summary>
-    /// <param name="cancellationToken">Fires when the item is lost or the host stops.</param>
+    /// <param name="cancellationToken">Fires when the item's reservation is lost or the host stops.</param>
     Task HandleAsync(TakenItem<T> item, CancellationToken cancellationToken);
 }

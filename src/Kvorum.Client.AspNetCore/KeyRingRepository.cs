@@ -5,7 +5,10 @@ using Microsoft.AspNetCore.DataProtection.Repositories;
 namespace Kvorum.Client;
 
 /// <summary>Stores Data Protection's keys and revocations, each as XML at <c>NAME/GUID</c>.</summary>
-/// <remarks>The contract is synchronous. Data Protection caches the key ring, and retries after a failure.</remarks>
+/// <remarks>
+/// The methods block, because Data Protection's interface is synchronous. It caches the key ring, and retries after a
+/// failure.
+/// </remarks>
 internal sealed class KeyRingRepository(KvorumClient client, string name)
 #if NET9_0_OR_GREATER
     : IDeletableXmlRepository
@@ -17,7 +20,7 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
 
     public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(stored => stored.Element)];
 
-    /// <param name="friendlyName">Unused, because it need not be unique.</param>
+    /// <param name="friendlyName">Not used as the key, because it is not guaranteed to be unique.</param>
     public void StoreElement(XElement element, string friendlyName)
     {
         ArgumentNullException.ThrowIfNull(element);
@@ -47,7 +50,10 @@ internal sealed class KeyRingRepository(KvorumClient client, string name)
     }
 #endif
 
-    /// <summary>An unreadable element is an error: skipping a revocation would make its key valid again.</summary>
+    /// <summary>
+    /// Parses a stored element, and throws if it is invalid. It must not be skipped, because it may be a revocation,
+    /// and the revoked key would become valid again.
+    /// </summary>
     private static StoredElement Parse(KeyValue item)
     {
         try

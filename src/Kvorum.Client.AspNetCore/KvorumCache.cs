@@ -115,7 +115,8 @@ internal sealed class KvorumCache(
     }
 
     /// <param name="mustRenew">
-    /// Whether a failed renewal throws. A read only logs the failure, because it has its value.
+    /// Whether a failure to renew the sliding expiration throws. A read only logs it, because it can still return the
+    /// value.
     /// </param>
     private async Task<CacheValue?> FindAsync(string key, bool mustRenew, CancellationToken cancel)
     {

@@ -31,8 +31,8 @@ public static class KvorumClientHosting
         services.AddKvorumClient(ClusterAddress.Parse(endpoints));
 
     /// <summary>
-    /// Registers a singleton client with these options. Invalid options fail the host's start, unless another client is
-    /// in effect.
+    /// Registers a singleton client with these options. Invalid options make the host fail at startup, unless another
+    /// registration of the client takes precedence.
     /// </summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {

@@ -7,8 +7,9 @@ namespace Kvorum.Client;
 
 /// <summary>Registers collections as singletons that use the application's <see cref="KvorumClient"/>.</summary>
 /// <remarks>
-/// Each is a keyed service under its name. The only one of its type can also be injected without the key. Trimmed and
-/// AOT applications pass a <see cref="JsonValueSerializer{TValue}"/> with source-generated metadata.
+/// Each collection is a keyed service, with its name as the key. If it is the only collection of its type, it can also
+/// be injected without the key. Trimmed and AOT applications pass a <see cref="JsonValueSerializer{TValue}"/> with
+/// source-generated metadata.
 /// </remarks>
 [SuppressMessage("ApiDesign", "RS0026", Justification = "The type of the third argument tells overloads apart.")]
 public static class KvorumCollections
@@ -18,8 +19,9 @@ public static class KvorumCollections
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// Registers a live dictionary. Its first injection blocks while it loads. In an outage, a host that is starting
-    /// waits; later the injection throws <see cref="KvorumUnavailableException"/>, and the next one tries again.
+    /// Registers a dictionary whose local copy follows every change. The first injection blocks while the dictionary
+    /// loads. During the host's startup, it waits out an outage. After startup, it throws
+    /// <see cref="KvorumUnavailableException"/> instead, and the next injection tries again.
     /// </summary>
     public static IServiceCollection AddKvorumDictionary<T>(
         this IServiceCollection services, string name, IValueSerializer<T> serializer)
@@ -36,7 +38,10 @@ public static class KvorumCollections
     public static IServiceCollection AddKvorumDictionary<T>(this IServiceCollection services, string name)
         where T : notnull => services.AddKvorumDictionary(name, new JsonValueSerializer<T>());
 
-    /// <summary>Registers a queue. Work that the host's shutdown interrupts is not a failed attempt.</summary>
+    /// <summary>
+    /// Registers a queue. If the host's shutdown interrupts the work on an item, that does not count as a failed
+    /// attempt.
+    /// </summary>
     /// <param name="attemptsMax">See <see cref="DistributedQueue{T}.AttemptsMax"/>.</param>
     /// <param name="ttl">How long a failed consumer keeps a taken item. Default 10 s.</param>
     public static IServiceCollection AddKvorumQueue<T>(

@@ -36,7 +36,7 @@ public static class KvorumDataProtection
         builder.Services.AddOptions<KeyManagementOptions>()
             .Configure<IServiceProvider>((options, provider) =>
                 options.XmlRepository = new KeyRingRepository(client(provider), name))
-            .ValidateOnStart(); // A missing or misconfigured client fails the start, not the first request.
+            .ValidateOnStart(); // Fail at startup, not on the first request, if the client is missing or misconfigured.
         return builder;
     }
 }

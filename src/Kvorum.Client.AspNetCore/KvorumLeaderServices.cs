@@ -12,14 +12,18 @@ public static class KvorumLeaderServices
     /// <c>AddKvorumClient</c>. Each term creates the service anew, in its own scope, and disposes it afterwards.
     /// </summary>
     /// <remarks>
-    /// When the instance loses the cluster, the service is told to stop before another instance is elected, unless
-    /// the process is paused. While the cluster is unavailable, the application runs without the service. A service
-    /// that returns keeps the leadership, so that it does not run again elsewhere. One that throws resigns. After
-    /// <see cref="KvorumUnavailableException"/>, <see cref="KvorumOutcomeUnknownException"/> or the end of its term,
-    /// the instance campaigns again. Otherwise <see cref="HostOptions.BackgroundServiceExceptionBehavior"/> applies,
-    /// as it does if the client's user has no access to the election at startup.
+    /// <para>If the instance loses its connection to the cluster, the service is told to stop before another instance
+    /// is elected, unless the process is paused. While the cluster is unavailable, the application runs without the
+    /// service.</para>
+    /// <para>If the service finishes normally, the instance keeps the leadership, so that the service does not run
+    /// again elsewhere. If the service throws, the instance resigns. It campaigns again if the term had already ended,
+    /// or the exception was <see cref="KvorumUnavailableException"/> or <see cref="KvorumOutcomeUnknownException"/>.
+    /// For any other exception, <see cref="HostOptions.BackgroundServiceExceptionBehavior"/> applies. It also applies
+    /// if the client's user has no access to the election's keys at startup.</para>
     /// </remarks>
-    /// <param name="name">The same on all instances, and different for each service in the cluster.</param>
+    /// <param name="name">
+    /// The election's name. It must be the same on all instances, and different for each service in the cluster.
+    /// </param>
     /// <param name="ttl">
     /// How long it takes to replace a failed instance. Default 10 s, at most one day; rounded up to whole seconds.
     /// </param>
@@ -31,7 +35,10 @@ public static class KvorumLeaderServices
             name, (provider, _) => ActivatorUtilities.CreateInstance<TService>(provider), ttl);
 
     /// <inheritdoc cref="AddKvorumLeaderService{TService}"/>
-    /// <param name="create">Creates the service for one term. Its leadership offers fenced writes.</param>
+    /// <param name="create">
+    /// Creates the service for one term. The service can use the <see cref="Leadership"/> for writes that are refused
+    /// once the term has ended.
+    /// </param>
     public static IServiceCollection AddKvorumLeaderService(
         this IServiceCollection services, string name, Func<IServiceProvider, Leadership, IHostedService> create,
         TimeSpan? ttl = null)

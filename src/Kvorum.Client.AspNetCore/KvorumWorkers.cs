@@ -18,7 +18,8 @@ public static class KvorumWorkers
     /// lost items and failing handlers are logged, and do not stop the host.
     /// </summary>
     /// <remarks>
-    /// If the queue is also registered separately, give its settings there: settings in both places fail the start.
+    /// If the queue is also registered with <c>AddKvorumQueue</c>, pass its settings only there. Passing them here too
+    /// makes the host fail at startup.
     /// </remarks>
     /// <param name="concurrencyMax">How many jobs this instance runs at a time: 1 to 1,000.</param>
     /// <param name="attemptsMax">See <see cref="DistributedQueue{T}.AttemptsMax"/>.</param>

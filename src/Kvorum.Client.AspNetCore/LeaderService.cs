@@ -22,7 +22,10 @@ internal sealed class LeaderService(
 
     private bool _hasHadAccess;
 
-    /// <summary>The last service's stop timed out, and it has no task that would show when its work ends.</summary>
+    /// <summary>
+    /// Whether the last term's service may still be running: stopping it timed out, and it is not a
+    /// <see cref="BackgroundService"/>, so there is no task to wait for.
+    /// </summary>
     private bool _mayStillRun;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -55,7 +58,10 @@ internal sealed class LeaderService(
         await leadership.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Ends a leadership whose client outlives the host, and would otherwise renew it forever.</summary>
+    /// <summary>
+    /// Resigns after one TTL, which gives a service that did not stop in time a chance to finish. Without this, a
+    /// client that outlives the host would renew the leadership forever.
+    /// </summary>
     private async Task ResignAfterTtlAsync(Leadership leadership)
     {
         await Task.Delay(ttl ?? DistributedLock.DefaultTtl, leadership.Lost)
@@ -66,7 +72,7 @@ internal sealed class LeaderService(
         }
     }
 
-    /// <returns>False if the service failed in a way that the application survives.</returns>
+    /// <returns>False if the service threw an exception after which this instance campaigns again.</returns>
     private async Task<bool> TryLeadAsync(CancellationToken stop)
     {
         var leadership = await CampaignAsync(stop).ConfigureAwait(false);
@@ -78,11 +84,12 @@ internal sealed class LeaderService(
         }
         catch (OperationCanceledException) when (HasEnded())
         {
-            // The service noticed the end of its term.
+            // The service was cancelled because its term ended, which is not a failure.
         }
         catch (Exception e) when (HasEnded() || e is KvorumUnavailableException or KvorumOutcomeUnknownException)
         {
-            // In an outage, the service's own calls time out before its lease does.
+            // Do not stop the host for an outage. The service's own calls usually time out before its lease expires, so
+            // the term may not have ended yet.
             _logger.TermFailed(e, name);
             return false;
         }

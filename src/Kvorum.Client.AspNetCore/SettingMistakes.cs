@@ -9,7 +9,7 @@ internal static class SettingMistakes
     public static string PathOf(string key) =>
         key.Replace("/", ConfigurationPath.KeyDelimiter, StringComparison.Ordinal);
 
-    /// <param name="settings">In the order in which they are applied.</param>
+    /// <param name="settings">The settings, in the order in which they are applied.</param>
     /// <returns>Each key with its problem, which never quotes a value.</returns>
     public static IEnumerable<(string Key, string Problem)> In(IEnumerable<KeyValuePair<string, string>> settings)
     {

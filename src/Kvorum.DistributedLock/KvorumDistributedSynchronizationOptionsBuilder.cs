@@ -15,8 +15,8 @@ public sealed class KvorumDistributedSynchronizationOptionsBuilder
     }
 
     /// <summary>
-    /// How long a failed holder keeps its lock. The lease is renewed after each third of it, so a live holder may be
-    /// disconnected for about two thirds. Default 10 s.
+    /// How long a failed holder keeps its lock. The lease is renewed every third of this time, so a live holder
+    /// survives a disconnection of about two thirds of it. Default 10 s.
     /// </summary>
     /// <param name="expiry">Above zero and at most one day; rounded up to whole seconds.</param>
     public KvorumDistributedSynchronizationOptionsBuilder Expiry(TimeSpan expiry)

@@ -5,19 +5,19 @@ namespace Kvorum.Client;
 /// <summary>Creates locks, semaphores and reader-writer locks on a Kvorum cluster. Thread-safe.</summary>
 /// <remarks>
 /// <para>
-/// Callers that share a client acquire in the order in which they asked, and clients take turns. Nothing is reentrant.
-/// Names are case-sensitive, and each of the three kinds has its own names.
+/// Callers that share a client acquire a lock in the order of their requests, and competing clients take turns. Nothing
+/// is reentrant. Names are case-sensitive. Locks, semaphores and reader-writer locks have separate namespaces.
 /// </para>
 /// <para>
-/// While the cluster is unavailable, an acquisition retries, and ends at most a second after its timeout or
-/// cancellation. It times out as usual if the name was known to be held, and otherwise throws
+/// While the cluster is unavailable, an acquisition retries, and returns at most a second after its timeout or
+/// cancellation. It times out as usual if the lock was known to be held, and otherwise throws
 /// <see cref="KvorumUnavailableException"/>. A timeout of zero means one attempt, within the client's timeout. A
 /// missing permission or a full store throws <see cref="KvorumRefusedException"/> at once. In every case nothing is
 /// held, and it is safe to retry.
 /// </para>
 /// </remarks>
 /// <param name="client">Must stay open while locks are held.</param>
-/// <param name="options">Checked immediately.</param>
+/// <param name="options">Configures the options, which are validated immediately.</param>
 public sealed class KvorumDistributedSynchronizationProvider(
     KvorumClient client, Action<KvorumDistributedSynchronizationOptionsBuilder>? options = null)
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider

@@ -102,12 +102,14 @@ public sealed class Failover
         var position = _attempts % _endpoints;
         _attempts++;
 
-        // Each round leaves time for another: its last endpoint may hang while a new leader has been elected.
+        // Divide the remaining time among this round's remaining endpoints, and keep one share for another round. The
+        // round's last endpoint may hang while another node has become the leader.
         var waiting = _endpoints - position + (_endpoints > 1 ? 1 : 0);
         var share = (_timeout - elapsed) / waiting;
         if (share < DistantAttempt)
         {
-            // Equal shares among many endpoints would all be too short for a distant cluster.
+            // Equal shares among many endpoints would all be too short for a distant cluster. Raise the share to
+            // DistantAttempt, but not beyond half of the remaining time.
             share = TimeSpan.FromTicks(Math.Max(
                 share.Ticks, Math.Min(DistantAttempt.Ticks, (_timeout - elapsed).Ticks / 2)));
         }

@@ -96,7 +96,7 @@ public sealed class KvorumTestCluster : IAsyncDisposable
             throw new InvalidOperationException($"Expected a stopped node, but {node} is running.");
         }
 
-        node.IsOnNetwork = true; // The node contacts its peers before its startup completes.
+        node.IsOnNetwork = true; // Set this first, because the node contacts its peers before its startup completes.
         try
         {
             node.Begin(await KvorumServer.StartAsync(OptionsOf(node), _loggers, cancel).ConfigureAwait(false));

@@ -13,7 +13,10 @@ namespace Kvorum.Client;
 /// </summary>
 internal sealed record Admission
 {
-    /// <summary>Longer names are hashed, so that a full batch stays below the default request limit.</summary>
+    /// <summary>
+    /// Longer lock names are hashed, so that a full batch of lock operations stays below a node's default request size
+    /// limit.
+    /// </summary>
     private const int NameBytesMax = 1024;
 
     /// <summary>
@@ -41,13 +44,15 @@ internal sealed record Admission
     /// <summary>The common prefix of the keys of all holders and waiters.</summary>
     public string Prefix { get; }
 
-    /// <summary>A ticket is admitted when fewer conflicting tickets than this are ahead of it.</summary>
+    /// <summary>
+    /// The maximum number of holders. An acquisition succeeds when fewer conflicting ones than this are ahead of it.
+    /// </summary>
     public int HoldersMax { get; init; } = 1;
 
     /// <summary>Whether this acquires a read lock, which does not conflict with other read locks.</summary>
     public bool IsReader { get; init; }
 
-    /// <summary>The value of a ticket's key.</summary>
+    /// <summary>Builds the value of a holder's or waiter's key, which identifies its process to operators.</summary>
     public Bytes Claim() => LockClaim.Of(_kind, HoldersMax, TimeProvider.System.GetUtcNow());
 
     public KvorumDistributedLockHandle? TryAcquire(TimeSpan timeout, CancellationToken cancel) =>
@@ -86,7 +91,7 @@ internal sealed record Admission
     /// <param name="isBlocking">
     /// Whether to block the calling thread, so that the timeout does not depend on the thread pool.
     /// </param>
-    /// <returns>Whether the task has ended.</returns>
+    /// <returns>Whether the task has completed.</returns>
     private static async ValueTask<bool> WaitAsync(
         Task task, int milliseconds, bool isBlocking, CancellationToken cancel)
     {
@@ -142,7 +147,8 @@ internal sealed record Admission
         {
             if (!isAdmitted)
             {
-                // If leaving outlasts the grace period, the session deletes the key in the background.
+                // Wait for the waiter's key to be deleted, but only for the grace period. After that, the session
+                // deletes it in the background.
                 await WaitAsync(_session.LeaveAsync(ticket), graceMs, isBlocking, CancellationToken.None)
                     .ConfigureAwait(false);
                 _ = admitted.Exception; // Observe a failure that raced with the cancellation.

@@ -32,10 +32,10 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
     public Condition IsHeld => Condition.CreateRevision(_ticket.Key, _ticket.Token);
 
     /// <summary>
-    /// Fires when the lease was not renewed in time, which is before the cluster admits another holder unless this
-    /// process is paused; a busy thread pool does not delay it. If someone deletes the key or revokes the lease, it
-    /// fires when a watch reports that, and another holder may already have entered. The first access starts that
-    /// watch. Releasing does not fire it.
+    /// Fires when the lock is lost, but not when it is released. If the lease was not renewed in time, it fires before
+    /// the cluster admits another holder, unless this process is paused; a busy thread pool does not delay it. If
+    /// someone deletes the key or revokes the lease, it fires when a watch reports that, and another holder may already
+    /// have the lock. The first access to this property starts that watch.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The handle was released.</exception>
     public CancellationToken HandleLostToken

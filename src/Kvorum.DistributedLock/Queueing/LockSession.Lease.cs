@@ -2,11 +2,13 @@ using System.Security.Cryptography;
 
 namespace Kvorum.Client;
 
-/// <content>The shared lease, and the fence against late transactions.</content>
+/// <content>Manages the lease that the session's locks share, and the fence key that stops delayed transactions from
+/// being applied.</content>
 internal sealed partial class LockSession
 {
     /// <summary>
-    /// A random id in every key of this session. It changes when the lease is lost, because the old keys may linger.
+    /// A random id that is part of every key of this session. It changes when the lease is lost, so that new keys
+    /// cannot collide with old ones that have not expired yet.
     /// </summary>
     private string _owner = NewOwner();
 
@@ -63,8 +65,9 @@ internal sealed partial class LockSession
     }
 
     /// <summary>
-    /// Releases locks when the fence cannot be written because puts are refused, as under the NOSPACE alarm. Each
-    /// delete is conditional on its key's create revision, so a delayed one is harmless.
+    /// Deletes the keys of released locks without the session's fence condition. This is used when the fence key cannot
+    /// be written because puts are refused, as under the NOSPACE alarm. Each delete is conditional on its key's create
+    /// revision, so a delayed one is harmless.
     /// </summary>
     private async Task ReleaseWithoutFenceAsync()
     {

@@ -33,7 +33,8 @@ internal sealed partial class LockSession
             {
                 _isSending = true;
 
-                // These requests are the application's own acquisitions and releases, so they keep their spans.
+                // Unlike Detach, this does not suppress tracing, because these requests are the application's own
+                // acquisitions and releases.
                 ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
             }
         }
@@ -98,7 +99,8 @@ internal sealed partial class LockSession
             new Transaction().If(fence).Then([.. steps])).ConfigureAwait(false);
         if (lease.Left == TimeSpan.Zero)
         {
-            // The response can arrive before Lost fires: after a pause of this process, or from a restored cluster.
+            // Treat an expired lease as lost at once. The response can arrive before Lost fires, if this process was
+            // paused or the cluster was restored.
             Lose(lease);
         }
 
@@ -107,7 +109,8 @@ internal sealed partial class LockSession
             _fence = result is { Succeeded: false } ? null : _fence;
             foreach (var queue in batch)
             {
-                // The response to a retry has no steps if it was too large for the cluster to keep.
+                // Send the steps again if the response has no results. That happens when a retried transaction's
+                // response was too large for the cluster to cache.
                 if (result is { Succeeded: true, Steps.Count: > 0 } && lease == _lease)
                 {
                     queue.OnCommitted(result);
@@ -132,7 +135,9 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <param name="batch">Empty if the lease or the fence could not be set up.</param>
+    /// <param name="batch">
+    /// The queues in the failed transaction; empty if granting the lease or writing the fence key failed.
+    /// </param>
     private void OnFailed(List<TicketQueue> batch, Exception failure)
     {
         var isUnknown = failure is KvorumOutcomeUnknownException;

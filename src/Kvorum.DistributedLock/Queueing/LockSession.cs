@@ -92,7 +92,10 @@ internal sealed partial class LockSession
         }
     }
 
-    /// <summary>Lists the ticket's queue again after the next delete in a range. Called under the lock.</summary>
+    /// <summary>
+    /// Watches a range, and after the next delete in it lists the keys of the ticket's lock again. The caller must hold
+    /// the session's lock.
+    /// </summary>
     public void Watch(Ticket ticket, KeyRange range, long fromRevision)
     {
         var stop = (ticket.Watch = new CancellationTokenSource()).Token;
@@ -143,8 +146,8 @@ internal sealed partial class LockSession
         }
         catch (Exception)
         {
-            // The next list reports a permanent failure, such as a closed client. Otherwise the delay turns the watch
-            // into polling.
+            // Pause, and then let the caller list the keys again. That listing reports a permanent failure, such as a
+            // disposed client. If only watching fails, the session thus falls back to polling.
             await Task.Delay(RetryPause, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return false;
         }

@@ -43,7 +43,7 @@ internal sealed class Ticket
     /// </summary>
     public long Token { get; set; }
 
-    /// <summary>The last revision at which its key was listed.</summary>
+    /// <summary>The last revision at which a listing showed the ticket's key.</summary>
     public long SeenRevision { get; set; }
 
     /// <summary>Whether a put of the ticket's key was applied or has an unknown outcome.</summary>
@@ -51,10 +51,15 @@ internal sealed class Ticket
 
     public bool IsHolder { get; set; }
 
-    /// <summary>Whether the key was deleted by an unfenced release, outside the session's batches.</summary>
+    /// <summary>
+    /// Whether the key was deleted in a transaction of its own, which happens when the session cannot write its fence
+    /// key.
+    /// </summary>
     public bool IsReleased { get; set; }
 
-    /// <summary>The holder has asked for <see cref="Lost"/>.</summary>
+    /// <summary>
+    /// Whether the holder has requested the <see cref="Lost"/> token, so that its key must be watched.
+    /// </summary>
     public bool IsMonitored { get; set; }
 
     /// <summary>Cancels the ticket's running watch; null if there is none.</summary>

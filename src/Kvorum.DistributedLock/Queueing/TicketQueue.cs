@@ -21,7 +21,9 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     private readonly List<Ticket> _leaving = [];
     private readonly List<Ticket> _timedOut = [];
 
-    /// <summary>The waiter that has a key, or is getting one.</summary>
+    /// <summary>
+    /// The first waiter. It is the only waiter that has a key in the cluster, or is about to get one.
+    /// </summary>
     private Ticket? _first;
 
     private int _exclusiveHolders;
@@ -48,7 +50,8 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     public bool IsScheduled { get; set; }
 
     /// <summary>
-    /// Whether the queue is sent alone, because its last batch was refused, possibly due to another queue.
+    /// Whether this queue's operations are sent in a transaction of their own. That is done after a batch was refused,
+    /// because the cause may have been another queue in it.
     /// </summary>
     public bool IsIsolated { get; set; }
 
@@ -104,14 +107,14 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     {
         if (IsIsolated && _leaving.Count > 0)
         {
-            // A refused put, as under the NOSPACE alarm, must not keep a release from happening.
+            // Send only the deletes, so that a refused put, as under the NOSPACE alarm, cannot prevent a release.
             _sent = new Request(Math.Min(_leaving.Count, stepsMax), Joining: null, ListStep: null, TimedOut: 0);
             steps.AddRange(_leaving.Take(stepsMax).Select(ticket => Step.Delete(ticket.Key)));
             return;
         }
 
-        // A queue puts one key per transaction, because the revision is the fencing token. That key must differ from
-        // those being deleted.
+        // Put at most one key per transaction, because its revision is the fencing token, which must be unique. The key
+        // must also differ from those that the same transaction deletes.
         if (CanAdvance)
         {
             _first = _waiters.First!.Value; // CanAdvance implies a waiter.
@@ -182,7 +185,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     }
 
     /// <summary>Fails the waits that have timed out. Keys that may exist are still deleted later.</summary>
-    /// <param name="isFinal">Retrying will not help, so waiters with time left fail, too.</param>
+    /// <param name="isFinal">Whether the failure is permanent. If so, waiters that have not timed out fail too.</param>
     public void Fail(Exception failure, bool isFinal)
     {
         Ticket?[] failed = isFinal ? [_first, .. _waiters] : [.. _timedOut];
@@ -201,7 +204,10 @@ internal sealed class TicketQueue(LockSession session, string prefix)
 
     public IEnumerable<Ticket> Holders() => _byKey.Values.Where(ticket => ticket.IsHolder);
 
-    /// <summary>Evicts all tickets that have keys, after the lease of those keys has ended.</summary>
+    /// <summary>
+    /// Evicts all tickets that have keys, after the session's lease was lost. Holders lose the lock, and the first
+    /// waiter queues again.
+    /// </summary>
     public void Reset()
     {
         foreach (var ticket in _byKey.Values)
@@ -306,7 +312,7 @@ internal sealed class TicketQueue(LockSession session, string prefix)
     }
 
     /// <summary>This queue's part of the transaction in flight.</summary>
-    /// <param name="Deletes">How many of the leaving tickets it deletes.</param>
+    /// <param name="Deletes">How many keys of released or withdrawn tickets the transaction deletes.</param>
     /// <param name="TimedOut">
     /// How many of the timed-out tickets get their outcome from this transaction's listing.
     /// </param>

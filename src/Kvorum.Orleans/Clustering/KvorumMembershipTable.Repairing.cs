@@ -8,7 +8,9 @@ namespace Kvorum.Orleans;
 /// </content>
 internal sealed partial class KvorumMembershipTable
 {
-    /// <summary>Half of a node's default <c>--max-txn-ops</c>.</summary>
+    /// <summary>
+    /// The most rows that one repair transaction writes: half of a node's default <c>--max-txn-ops</c>.
+    /// </summary>
     private const int RepairedRowsMax = 64;
 
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
@@ -80,7 +82,7 @@ internal sealed partial class KvorumMembershipTable
             var stored = await ReadStoredAsync(cancel).ConfigureAwait(false);
             if (replaced.IsCancellationRequested)
             {
-                continue; // The table may be from before or after the restore.
+                continue; // Read again, because this table may be from either before or after the restore.
             }
 
             if (Remember(stored, replaced) is not { } known)
@@ -101,7 +103,10 @@ internal sealed partial class KvorumMembershipTable
         }
     }
 
-    /// <returns>Null, or the known table if the stored one must be repaired first.</returns>
+    /// <returns>
+    /// The previously known table if a restore has rolled the stored one back, which must then be repaired; otherwise
+    /// null.
+    /// </returns>
     private MembershipTableData? Remember(MembershipTableData stored, CancellationToken replaced)
     {
         lock (_remembering)

@@ -11,7 +11,10 @@ namespace Kvorum.Orleans;
 /// </summary>
 internal readonly struct KeyPath
 {
-    /// <summary>Throws on an unpaired surrogate, where the default would map all of them to one character.</summary>
+    /// <summary>
+    /// An encoding that throws on an unpaired surrogate. The default encoding would replace each with U+FFFD, so
+    /// different ids could get the same key.
+    /// </summary>
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
     /// <summary>

@@ -21,7 +21,7 @@ public abstract class KvorumProviderOptions
     public KvorumClient? Client { get; set; }
 
     /// <summary>
-    /// Precedes every key; the service id follows it. Must end with a slash. Default <c>orleans/</c>.
+    /// The prefix of every key, before the Orleans service id. It must end with a slash. Default <c>orleans/</c>.
     /// </summary>
     public string KeyPrefix { get; set; } = "orleans/";
 

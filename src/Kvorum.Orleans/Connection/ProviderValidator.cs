@@ -1,6 +1,9 @@
 namespace Kvorum.Orleans;
 
-/// <summary>Fails startup on wrong options. Creating a connection checks them and sends nothing.</summary>
+/// <summary>
+/// Makes startup fail if a provider's options are invalid. It creates a connection object, which validates the options
+/// without contacting the cluster.
+/// </summary>
 internal sealed class ProviderValidator(IServiceProvider services, KvorumProviderOptions options, string? name = null)
     : IConfigurationValidator
 {

@@ -6,8 +6,8 @@ using Microsoft.Extensions.Options;
 namespace Kvorum.Orleans;
 
 /// <summary>
-/// One key per reminder: <c>reminders/HASH/TYPE/KEY/NAME</c>. The grain's hash has eight hexadecimal digits, so a range
-/// of the ring is a range of keys.
+/// Stores each Orleans reminder under the key <c>reminders/HASH/TYPE/KEY/NAME</c>. The grain's hash always has eight
+/// hexadecimal digits, so a range of Orleans' hash ring is a contiguous range of keys.
 /// </summary>
 internal sealed class KvorumReminderTable : IReminderTable, IDisposable
 {

@@ -6,11 +6,14 @@ using Orleans.Storage;
 namespace Kvorum.Orleans;
 
 /// <summary>
-/// One key per state, <c>state/TYPE/KEY/NAME</c>, whose value is the serializer's output. A write is one conditional
-/// transaction. If its outcome is unknown, or it is cancelled after being sent, the grain keeps its old ETag: of that
-/// write and the grain's next one, at most one is applied. The exception is a first write followed by a clear with
-/// <c>DeleteStateOnClear</c>: deleting a missing key changes nothing, so that write may still be applied.
+/// Stores each grain state under the key <c>state/TYPE/KEY/NAME</c>, with the serializer's output as its value.
 /// </summary>
+/// <remarks>
+/// A write is one transaction that is conditional on the ETag. If its outcome is unknown, or it is cancelled after
+/// being sent, the grain keeps its old ETag. At most one of that write and the grain's next write is therefore applied.
+/// The exception is a first write followed by a clear with <c>DeleteStateOnClear</c>: deleting a missing key changes
+/// nothing, so the first write may still be applied.
+/// </remarks>
 internal sealed class KvorumGrainStorage : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>, IDisposable
 {
     /// <summary>The size of a transaction without the value and the two copies of the key.</summary>

@@ -12,7 +12,10 @@ internal sealed class WriteBatcher(KvorumClient client)
 {
     private const int InFlightMax = 2;
 
-    /// <summary>Half of a node's default <c>--max-txn-ops</c>, which the nested transactions share.</summary>
+    /// <summary>
+    /// The most writes in one batch. It is half of a node's default <c>--max-txn-ops</c>, because nested transactions
+    /// count against the same limit.
+    /// </summary>
     private const int BatchWritesMax = 64;
     private const int BatchBytesMax = 128 * 1024;
 
@@ -27,14 +30,18 @@ internal sealed class WriteBatcher(KvorumClient client)
     {
         cancel.ThrowIfCancellationRequested();
 
-        // A request belongs to one trace, so a sampled write needs its own.
+        // Send a write alone if it is too large for a batch, or if its trace is sampled, because a request can belong
+        // to only one trace.
         var isAlone = Activity.Current is { Recorded: true } || bytes > BatchBytesMax;
         return !isAlone && TryAdd(key, new Write(change, cancel), bytes) is { } added
             ? added.WaitAsync(cancel)
             : client.CommitAsync(change, cancel: cancel);
     }
 
-    /// <returns>Null if the key is in the batch already: a transaction may write a key once.</returns>
+    /// <returns>
+    /// The write's task; null if the waiting batch already has this key, because a transaction may write each key only
+    /// once.
+    /// </returns>
     private Task<TransactionResult>? TryAdd(Bytes key, Write write, int bytes)
     {
         Write[] batch;
@@ -82,7 +89,7 @@ internal sealed class WriteBatcher(KvorumClient client)
     private async Task SendAsync(Write[] batch)
     {
         await CompleteAsync(batch).ConfigureAwait(false);
-        Activity.Current = null; // The next batch belongs to other callers.
+        Activity.Current = null; // Detach from the trace, because the next batch belongs to other callers.
         lock (_lock)
         {
             _inFlight--;

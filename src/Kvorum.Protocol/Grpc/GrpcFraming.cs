@@ -10,7 +10,7 @@ namespace Kvorum.Protocol.Grpc;
 /// </summary>
 public static class GrpcFraming
 {
-    /// <summary>Bytes before each message.</summary>
+    /// <summary>The size of the header before each message.</summary>
     public const int HeaderBytes = 5;
 
     /// <summary>The prefix of the error text for an oversized message. Clients match it.</summary>

@@ -15,7 +15,9 @@ public static class GrpcText
 
     private const int TimeoutDigitsMax = 8;
 
-    /// <summary>Percent-encodes the percent signs and all but printable ASCII in a status message.</summary>
+    /// <summary>
+    /// Percent-encodes a status message: '%' and every character outside printable ASCII are escaped.
+    /// </summary>
     public static string Encode(string message)
     {
         foreach (var c in message)

@@ -13,7 +13,10 @@ public static class KvorumMetadata
 
     public const string Sequence = "kvorum-sequence";
 
-    /// <summary>"true" on a Range with a limit: the caller ignores the count, so the rest is not scanned.</summary>
+    /// <summary>
+    /// A request header, set to "true" on a Range with a limit. The caller ignores the count, so the node does not scan
+    /// the rest of the range.
+    /// </summary>
     /// <remarks>
     /// Together with <see cref="Hints"/>, it marks the request as a page of a scan, which is limited to 16 MiB.
     /// </remarks>
@@ -27,25 +30,34 @@ public static class KvorumMetadata
     public const string Ttl = "kvorum-ttl";
 
     /// <summary>
-    /// "true" on the watch of a queue's idle consumer: it gets no events, and ends as compacted when the consumer
-    /// should read the queue again. A server without this feature sends the events.
+    /// A request header, set to "true" on the watch of an idle queue consumer. The node then sends no events, and ends
+    /// the watch as compacted when the consumer should read the queue again. A server without this feature sends the
+    /// events.
     /// </summary>
     public const string IdleConsumer = "kvorum-idle-consumer";
 
-    /// <summary>Asks for <see cref="Leader"/>, <see cref="Incarnations"/> and <see cref="Migrated"/>.</summary>
-    /// <remarks>"2" from a client that sends <see cref="SkipCount"/> with every page of a scan, else "1".</remarks>
+    /// <summary>
+    /// A request header that asks for the response headers <see cref="Leader"/>, <see cref="Incarnations"/> and
+    /// <see cref="Migrated"/>.
+    /// </summary>
+    /// <remarks>
+    /// Its value is "2" if the client sends <see cref="SkipCount"/> with every page of a scan, and "1" otherwise.
+    /// </remarks>
     public const string Hints = "kvorum-hints";
 
     /// <summary>In a response from a node that is not the leader: the leader's URL.</summary>
     public const string Leader = "kvorum-leader";
 
     /// <summary>
-    /// In a voter's response: "MEMBER=TAG,..." for the members that it knows. A member's tag changes when its data
-    /// directory is replaced.
+    /// A response header of voting members: "MEMBER=TAG,..." for each member that the node knows. A member's tag
+    /// changes when its data directory is replaced.
     /// </summary>
     public const string Incarnations = "kvorum-incarnations";
 
-    /// <summary>After a migration: "SOURCE@REVISION", the source's cluster id and last revision.</summary>
+    /// <summary>
+    /// A response header of a cluster that was migrated from another: "SOURCE@REVISION", with the source cluster's id
+    /// and its last revision.
+    /// </summary>
     public const string Migrated = "kvorum-migrated";
 
     /// <summary>"true" in the response to Snapshot: the file has all keys and leases, but no old revisions.</summary>
@@ -56,7 +68,10 @@ public static class KvorumMetadata
     /// </summary>
     public const string Effect = "kvorum-effect";
 
-    /// <summary>The actual cause of a failure whose status text must be one that etcd's clients retry.</summary>
+    /// <summary>
+    /// A response header with the actual cause of a failure. It is sent when the status text has to be one of the fixed
+    /// messages that etcd's clients retry.
+    /// </summary>
     public const string Reason = "kvorum-reason";
 
     /// <summary>The <see cref="Effect"/> of a call that certainly changed nothing.</summary>

@@ -73,7 +73,8 @@ public static class CertificateTrust
         var subject = $"its certificate ({NameOf(shown)})";
         var elements = chain.ChainElements.ToArray();
 
-        // Compared by content: Equals looks at issuer and serial number only.
+        // Find the first trust anchor in the chain. Compare the raw bytes, because Equals compares only the issuer and
+        // serial number.
         var anchor = Array.FindIndex(elements, element => chain.ChainPolicy.CustomTrustStore.Any(
             trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)));
         var path = anchor < 0 ? elements : elements[..(anchor + 1)];
@@ -91,7 +92,8 @@ public static class CertificateTrust
                 : $"{subject} was issued by {Plain(shown.Issuer)}, which {trustSetting} does not trust";
         }
 
-        // OpenSSL checks neither the dates nor, strictly, the CA flag of the last certificate in a partial chain.
+        // Check the validity dates and CA flags here. For the last certificate in a partial chain, OpenSSL does not
+        // check the dates, and does not check the CA flag strictly.
         if (path.Select(element => WhyNotNow(element.Certificate)).FirstOrDefault(why => why is not null) is { } dates)
         {
             return dates;
@@ -125,7 +127,7 @@ public static class CertificateTrust
                 .All(one => one.KeyUsages.HasFlag(X509KeyUsageFlags.KeyCertSign)));
 
     /// <summary>
-    /// Whether anyExtendedKeyUsage permits the role (RFC 5280 §4.2.1.12). Go honors it, but .NET does not.
+    /// Whether anyExtendedKeyUsage permits the role (RFC 5280 §4.2.1.12). Go honours it, but .NET does not.
     /// </summary>
     private static bool IsAllowedByAnyUsage(X509ChainElement[] path, string role)
     {

@@ -57,8 +57,8 @@ public static class KeyPair
         : certificate;
 
     /// <summary>
-    /// Tests the certificate with an in-memory handshake, because OpenSSL applies the system's security level only
-    /// then.
+    /// Tests the certificate by starting an in-memory handshake. OpenSSL enforces the system's security level only
+    /// during a handshake, so loading the certificate would not reveal that it is too weak.
     /// </summary>
     private static void BeginHandshake(SslStreamCertificateContext context)
     {
@@ -99,7 +99,8 @@ public static class KeyPair
             {
                 algorithm.ImportFromPem(PemEncoding.Write(label, key));
 
-                // A multi-prime RSA key is imported, and fails only when it is exported.
+                // Export the key as a test, because a multi-prime RSA key imports successfully and fails only on
+                // export.
                 return algorithm is RSA
                     ? rsa.ExportParameters(includePrivateParameters: true).D is not null
                     : ecdsa.ExportParameters(includePrivateParameters: false).Curve.IsNamed;

@@ -6,7 +6,9 @@ using System.Text;
 namespace Kvorum.Protocol.Tls;
 
 /// <summary>The content of a file of certificates or keys. Errors name the setting, the file and the cause.</summary>
-/// <remarks>Text around the blocks, byte order marks, line ends, indentation and UTF-16 make no difference.</remarks>
+/// <remarks>
+/// The parser tolerates text around the blocks, byte order marks, any line endings, indentation and UTF-16.
+/// </remarks>
 public sealed record PemFile
 {
     public const int BytesMax = 1024 * 1024;
@@ -30,7 +32,9 @@ public sealed record PemFile
 
     /// <param name="setting">The flag or parameter that names the file.</param>
     /// <param name="path">A file, or a pipe as in <c>--cacert &lt;(command)</c>.</param>
-    /// <exception cref="ArgumentException">It cannot be read, or is larger than <see cref="BytesMax"/>.</exception>
+    /// <exception cref="ArgumentException">
+    /// The file cannot be read, or is larger than <see cref="BytesMax"/>.
+    /// </exception>
     public static PemFile Read(string setting, string path)
     {
         var shown = $"'{Escape(path)}'";

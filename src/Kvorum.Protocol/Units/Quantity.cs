@@ -22,12 +22,18 @@ public static partial class Quantity
     /// </summary>
     private const decimal NumberMax = 1e19m;
 
-    /// <summary>Sizes are clamped to this lower value before their larger units are applied.</summary>
+    /// <summary>
+    /// The number in a size is clamped to this value before its unit is applied. It is lower than
+    /// <see cref="NumberMax"/>, because size units are larger than time units and would overflow.
+    /// </summary>
     private const decimal UnitsMax = 1e13m;
 
     private const string Digits = "[0-9]+(?:_[0-9]+)*";
 
-    /// <summary>Commas separate thousands only if there are several: one may be a decimal comma.</summary>
+    /// <summary>
+    /// The pattern of a number. Commas are accepted as thousands separators only if there are at least two, because a
+    /// single one could be a decimal comma.
+    /// </summary>
     private const string Number =
         $@"(?>(?:[0-9]{{1,3}}(?:,[0-9]{{3}}){{2,}}|{Digits}(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?)";
 
@@ -40,14 +46,17 @@ public static partial class Quantity
     [GeneratedRegex(@"\A(?:([0-9]+),([0-9]+)([\s\p{L}]*)|([1-9][0-9]{0,2})\.([0-9]{3})())\z")]
     private static partial Regex Separated();
 
-    /// <summary>A whole number: 10000, 10_000, 1e4, 0x2710.</summary>
+    /// <summary>Parses a whole number, such as 10000, 10_000, 1e4 or 0x2710.</summary>
     public static decimal? Count(string text)
     {
         RefuseSeparator(text, mayBePoint: true);
         return TermsOf(text) is [(var number, "")] && decimal.IsInteger(number) ? number : null;
     }
 
-    /// <summary>A whole number, or any number with a binary unit: 8Gi, 1.5 GiB. Rounded to whole bytes.</summary>
+    /// <summary>
+    /// Parses a size: a whole number of bytes, or any number with a binary unit, such as 8Gi or 1.5 GiB. The result is
+    /// rounded to whole bytes.
+    /// </summary>
     public static decimal? Bytes(string text)
     {
         RefuseSeparator(text, mayBePoint: true);
@@ -73,9 +82,12 @@ public static partial class Quantity
         };
     }
 
-    /// <summary>A duration: 500ms, 1.5s, 1h30m, 7 days, 00:01:30.</summary>
+    /// <summary>Parses a duration, such as 500ms, 1.5s, 1h30m, 7 days or 00:01:30, into milliseconds.</summary>
     /// <param name="bareUnit">The milliseconds per unit of a bare number; null if a unit is required.</param>
-    /// <param name="max">The caller's limit, which decides whether M could mean months.</param>
+    /// <param name="max">
+    /// The caller's upper limit, in milliseconds. If it allows a month, the unit M is rejected as ambiguous between
+    /// minutes and months.
+    /// </param>
     public static decimal? Milliseconds(string text, decimal? bareUnit, decimal max)
     {
         RefuseSeparator(text, mayBePoint: false);
@@ -114,7 +126,7 @@ public static partial class Quantity
         [var first, var second] when byte.TryParse(first, out _) && byte.TryParse(second, out _) =>
             throw Ambiguous($"{first}h{second}m or {first}m{second}s"),
 
-        // TimeSpan.TryParse would read 48:00:00 as 48 days.
+        // Handle 24 hours or more here, because TimeSpan.TryParse would read 48:00:00 as 48 days.
         [var hours, var minutes, var seconds] when int.TryParse(hours, out var count) && count > 23 =>
             (count * Hour) + Clock($"0:{minutes}:{seconds}"),
         [_, _, _] when TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time) =>

@@ -7,7 +7,8 @@ namespace Kvorum.Testing;
 internal static class FreePorts
 {
     /// <summary>
-    /// The search stays below the ephemeral range, where a connection could take a port between the check and its use.
+    /// The first port to try. The search stays below the ephemeral range, in which an outgoing connection could take a
+    /// port between the check and its use.
     /// </summary>
     private const int First = 20_000;
 

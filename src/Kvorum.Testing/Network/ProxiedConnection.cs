@@ -58,7 +58,7 @@ internal sealed class ProxiedConnection(Socket dialler, Func<ulong, TestLink?> l
             await using var __ = to.ConfigureAwait(false);
             await to.WriteAsync(handshake, stop).ConfigureAwait(false);
 
-            // The accepting node sends only its response to the hello.
+            // Copy the reverse direction without faults, because the accepting node sends only its handshake response.
             var responses = to.CopyToAsync(from, stop);
             var messages = ForwardAsync(input, to, link, stop);
             await Task.WhenAny(responses, messages).ConfigureAwait(false);
