@@ -2,7 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>Everything the server logs. Ids 2000–2999, never reused.</summary>
+/// <summary>
+/// The server's general log messages; some folders define their own. Event ids are from 2000 to 2999, and are never
+/// reused.
+/// </summary>
 internal static partial class Log
 {
     [LoggerMessage(2000, LogLevel.Information, "Peer {Peer} is connected in both directions.")]
@@ -198,7 +201,10 @@ internal static partial class Log
     [LoggerMessage(2078, LogLevel.Error, "Mirror {Target} failed unexpectedly; restarting it.")]
     public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
 
-    /// <summary>Accompanies event 2870, because alerts that were written for release 0.4 match this id.</summary>
+    /// <summary>
+    /// Logged in addition to event 2870 when the self-check fails, because alerts written for release 0.4 match this
+    /// id.
+    /// </summary>
     [LoggerMessage(2862, LogLevel.Error, "The self-check failed unexpectedly.")]
     public static partial void SelfCheckFailed(this ILogger logger, Exception error);
 

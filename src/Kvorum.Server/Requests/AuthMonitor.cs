@@ -6,8 +6,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Notifies idle streams when users, roles or tokens change. Busy streams check before each response anyway, so
-/// polling suffices, and it coalesces bursts of logins.
+/// Notifies idle streams when users, roles or tokens change. It polls, which is enough because busy streams check their
+/// permissions before each response, and which coalesces bursts of logins.
 /// </summary>
 internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 {
@@ -21,7 +21,9 @@ internal sealed class AuthMonitor(RequestGate gate, TimeProvider time)
 
     private readonly ConcurrentDictionary<Subscription, Action> _subscribers = new();
 
-    /// <param name="changed">Must not block. It may run once more after the subscription is disposed.</param>
+    /// <param name="changed">
+    /// Called after each change; must not block. It may run once more after the subscription is disposed.
+    /// </param>
     public IDisposable Subscribe(Action changed)
     {
         var subscription = new Subscription(this);

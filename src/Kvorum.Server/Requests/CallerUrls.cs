@@ -16,7 +16,9 @@ internal static class CallerUrls
     public static bool AreSame(Uri first, Uri second) =>
         first.Scheme == second.Scheme && first.Port == second.Port && HostOf(first) == HostOf(second);
 
-    /// <summary>The URL of another member on the network that the caller uses.</summary>
+    /// <summary>
+    /// Returns the URL of another member that is on the same network as the URL that the client used.
+    /// </summary>
     /// <param name="used">The URL at which the client reached a node.</param>
     /// <param name="own">The URLs that the reached node advertises.</param>
     /// <param name="other">The URLs that the other member advertises.</param>
@@ -39,7 +41,7 @@ internal static class CallerUrls
             found = onSameHost;
         }
 
-        // A URL that both advertise is a load balancer's, or each machine's own loopback address.
+        // Reject a URL that both members advertise: it is a load balancer's, or each machine's own loopback address.
         return found is null || own.Any(url => AreSame(url, found)) ? null : found;
 
         bool IsAlike(Uri url) =>

@@ -7,8 +7,8 @@ namespace Kvorum.Server;
 internal partial class ClientRequest
 {
     /// <summary>
-    /// How far ahead a watcher may reserve a slot of the rate limit. This also bounds what a client that gives up has
-    /// consumed.
+    /// The longest that the creation of a watcher may wait for a token of the user's rate limit. The token is taken in
+    /// advance, so this also limits how many tokens a client wastes by giving up.
     /// </summary>
     private static readonly TimeSpan WatcherWaitMax = TimeSpan.FromSeconds(1);
 
@@ -42,7 +42,7 @@ internal partial class ClientRequest
     /// Checks the access rule and the rate limit. Every front end calls this before it reads the request body.
     /// </summary>
     /// <param name="action">The gRPC method or the route, for the audit log.</param>
-    /// <exception cref="KvorumException">The rule, the memory budget or a quota does not admit the caller.</exception>
+    /// <exception cref="KvorumException">The access rule, the memory budget or a quota rejects the request.</exception>
     public async ValueTask AuthorizeAsync(Access rule, string action)
     {
         await Caller.AuthorizeAsync(rule, action).ConfigureAwait(false);
@@ -91,7 +91,7 @@ internal partial class ClientRequest
     }
 
     /// <summary>Counts a watcher of this stream, until <see cref="RemoveWatcher"/> or the end of the stream.</summary>
-    /// <returns>Null, or the quota that refuses it.</returns>
+    /// <returns>Null on success; otherwise the exceeded quota, and the watcher is not counted.</returns>
     public QuotaExcess? AddWatcher()
     {
         _watchers++;
@@ -136,8 +136,8 @@ internal partial class ClientRequest
     {
         if (!Memory.TryAdmit())
         {
-            // Opening a watch stream needs no login, so its password is verified only now that the user's share
-            // matters.
+            // Opening a watch stream needs no login, so its password has not been verified yet. Verify it and try
+            // again, because an identified user may be admitted from the reserve.
             if (Caller is { Principal: null, HasCredentials: true })
             {
                 await Caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);

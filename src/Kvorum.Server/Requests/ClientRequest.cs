@@ -49,13 +49,13 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <inheritdoc cref="RequestTiming.Duration"/>
     public TimeSpan Duration => _timing.Duration;
 
-    /// <summary>Range reads skip the keys that the caller may not read, instead of failing.</summary>
+    /// <summary>Whether range reads skip the keys that the caller may not read, instead of failing.</summary>
     public bool IsListing { get; set; }
 
     /// <summary>Set by the front end once the request has ended without an error.</summary>
     public bool Succeeded { get; set; }
 
-    /// <summary>A command was applied, so the request had an effect whatever fails afterwards.</summary>
+    /// <summary>Whether a command was applied, so that the request had an effect even if it fails afterwards.</summary>
     public bool IsApplied { get; private set; }
 
     protected HttpContext Http { get; }
@@ -75,14 +75,16 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <param name="copies">The memory to reserve for the returned rows, as a multiple of their size.</param>
     public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
     {
-        // Leave the key check to the state machine in two cases. A session's retry must get its recorded result even if
-        // the permission is gone, and a small put costs the log little.
+        // Check the key permissions before proposing, except in two cases that are left to the state machine. A
+        // session's retry must get its recorded result even if the permission has been revoked, and a small put is
+        // cheap to log.
         var need = new AccessRequirement(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
         await Caller.RequireAsync(isScreened ? need : new AccessRequirement(Access.User)).ConfigureAwait(false);
         if (command.Session is null || await Caller.CheckAsync(need).ConfigureAwait(false) is Refusal.None)
         {
-            // Reserve only for a permitted caller, because the response's size reveals the compares' outcome.
+            // Reserve memory only for a permitted caller, because the reservation's size could reveal the outcome of
+            // the transaction's compares.
             await ReserveResponseAsync(command, copies).ConfigureAwait(false);
         }
 
@@ -142,7 +144,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
     /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
     /// <remarks>
-    /// Skipped on an impaired node, where it could take effect after the client's retry on another member.
+    /// It does nothing while the node is impaired and refusing requests, because the undo could then be applied after
+    /// the client's retry on another member.
     /// </remarks>
     public async Task CleanUpAsync(Txn command)
     {
@@ -187,7 +190,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         };
         for (var tries = 1; ; tries++)
         {
-            // A local read does not wait, and the web server allocates a token only when asked for one.
+            // Pass no token to a local read, which never waits. Kestrel allocates the token only when it is accessed.
             var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
             var result = await ReadPermittedAsync(query, consistency, _timing.EnterNode(query.Key), cancel)
                 .ConfigureAwait(false);
@@ -204,7 +207,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
 
             await reservation.GrowAsync(missingBytes, MemoryCosts.WaiterBytes, Cancel).ConfigureAwait(false);
             missingBytes = 0;
-            consistency = Consistency.Local; // The first try has confirmed that this node is current.
+            consistency = Consistency.Local; // The first attempt has already confirmed that this node is up to date.
         }
     }
 
@@ -234,7 +237,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <exception cref="OverloadedException">A snapshot is being loaded.</exception>
     public IEngineView OpenView()
     {
-        // A local read throws at once during a load, whereas opening a view would block this thread until its end.
+        // Start a local read first, because it throws at once while a snapshot is being loaded. Opening a view would
+        // block this thread until the load ends.
         _ = Node.ReadAsync(RequestGate.AnyKey, Consistency.Local, _gate.Timeout, Cancel);
         return Node.OpenView();
     }
@@ -262,7 +266,10 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
-    /// <summary>Catches up briefly, so that a response can include the membership change that it reports.</summary>
+    /// <summary>
+    /// Waits briefly for this node to catch up with the leader, so that the response to a membership change can include
+    /// that change.
+    /// </summary>
     public Task TryCatchUpAsync() => _gate.TryCatchUpAsync(this);
 
     /// <summary>
@@ -282,12 +289,15 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             : lease;
     }
 
-    /// <param name="responseBytes">Reserved first, which also limits how many listings occupy the apply thread.</param>
+    /// <param name="responseBytes">
+    /// The memory to reserve before listing. The reservation also limits how many listings can occupy the apply thread.
+    /// </param>
     public async Task<IReadOnlyList<long>> LeasesAsync(long responseBytes)
     {
         await Memory.Response.GrowAsync(responseBytes, MemoryCosts.WaiterBytes, Cancel).ConfigureAwait(false);
 
-        // The apply thread does the work even if the caller leaves, so leaving must not release the reservation.
+        // Do not cancel: the apply thread does the work even if the client disconnects, so the memory must stay
+        // reserved until it is done.
         var ids = await Node.LeasesAsync(Remaining, CancellationToken.None).ConfigureAwait(false);
         await Caller.RequireAsync(new AccessRequirement(Access.User)).ConfigureAwait(false);
         var isPermitted = !Caller.Auth.IsEnabled || (Caller.User is { } user
@@ -333,7 +343,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {
-            // Fail rather than catch up: the capture would still be old, and might restore with authentication off.
+            // If the authentication state is not known to be current, fail instead of catching up. The capture would
+            // still be old, and a restore from it might have authentication off.
             var refusal = Caller.IsAuthKnown
                 ? Caller.Check(new AccessRequirement(Access.Root))
                 : throw new AuthUnknownException();

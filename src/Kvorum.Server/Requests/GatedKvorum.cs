@@ -3,9 +3,11 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The node for a caller in this process: every operation passes the <see cref="RequestGate"/>.</summary>
-/// <param name="gate">Throws while an embedded node has not started.</param>
-/// <param name="hasSpans">False for the server's own background work.</param>
+/// <summary>
+/// Gives code in this process access to the node. Every operation goes through the <see cref="RequestGate"/>.
+/// </summary>
+/// <param name="gate">Returns the gate; throws while an embedded node has not started.</param>
+/// <param name="hasSpans">Whether to create tracing spans. False for the server's own background work.</param>
 internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) : IKvorum
 {
     public NodeStatus Status => gate().Status;
@@ -15,7 +17,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
     /// <summary>The timeout of calls that have no parameter for one.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
-    /// <summary>Logs the JSON values that would be read back changed; null outside an embedded node.</summary>
+    /// <summary>Logs values that would change in a round trip through JSON; null except in an embedded node.</summary>
     public Client.ChangedValuePolicy? ChangedValues { get; init; }
 
     private IKvorum Running => gate().RunningNode;
@@ -93,7 +95,10 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
     public Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
         Running.FinalizeUpgradeAsync(timeout, cancel);
 
-    /// <summary>Code in this process is trusted, unless its command names a user.</summary>
+    /// <summary>
+    /// Proposes a command. While authentication is on, a command without a user runs as the trusted identity, because
+    /// it comes from this process.
+    /// </summary>
     private Task<CommandResult> SubmitAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {
         return command.Identity is not null ? WriteSpans.ProposeAsync(Running, command, timeout, cancel)

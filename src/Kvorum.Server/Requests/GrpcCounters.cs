@@ -19,7 +19,7 @@ internal sealed class GrpcCounters
         }
     }
 
-    /// <summary>Ordered by service and name.</summary>
+    /// <summary>Returns the counters of all methods, ordered by service and name.</summary>
     public MethodCounters[] All()
     {
         lock (_lock)
@@ -29,7 +29,7 @@ internal sealed class GrpcCounters
     }
 }
 
-/// <summary>The calls of one method, over gRPC and the JSON gateway. Thread-safe without a lock.</summary>
+/// <summary>Counts the calls of one method, over both gRPC and the JSON gateway. Thread-safe and lock-free.</summary>
 internal sealed class MethodCounters(string service, string name, string kind)
 {
     private readonly long[] _handled = new long[(int)GrpcStatusCode.Unauthenticated + 1];
@@ -39,7 +39,9 @@ internal sealed class MethodCounters(string service, string name, string kind)
     private long _bytesReceived;
     private long _bytesSent;
 
-    /// <summary>etcd's buckets, so that histograms of both systems can be added.</summary>
+    /// <summary>
+    /// The duration buckets' upper bounds. They are etcd's, so that histograms of both systems can be summed.
+    /// </summary>
     public static ReadOnlySpan<long> BoundsMicroseconds =>
         [5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000];
 
@@ -51,7 +53,7 @@ internal sealed class MethodCounters(string service, string name, string kind)
     /// <summary>Completed calls, indexed by status code.</summary>
     public ReadOnlySpan<long> Handled => _handled;
 
-    /// <summary>Completed calls per bucket; the last has no bound.</summary>
+    /// <summary>The number of completed calls in each duration bucket. The last bucket has no upper bound.</summary>
     public ReadOnlySpan<long> Durations => _durations;
 
     public long SumMicroseconds => Volatile.Read(ref _sumMicroseconds);

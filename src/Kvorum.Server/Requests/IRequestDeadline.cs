@@ -1,6 +1,9 @@
 namespace Kvorum.Server;
 
-/// <summary>How long a request may wait. Reading the token can allocate it, so do that only to wait.</summary>
+/// <summary>
+/// A request's remaining time and cancellation token. Accessing the token may allocate it, so do that only when about
+/// to wait.
+/// </summary>
 internal interface IRequestDeadline
 {
     TimeSpan Remaining { get; }

@@ -5,7 +5,9 @@ namespace Kvorum.Server;
 /// <summary>Exchanges a caller's password for a token, and revokes the token.</summary>
 internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequestDeadline deadline)
 {
-    /// <param name="isRevocable">Issue a simple token even if JWTs are configured.</param>
+    /// <param name="isRevocable">
+    /// Whether to issue a simple token, which can be revoked, even if JWTs are configured.
+    /// </param>
     /// <returns>The token, or null if authentication is off.</returns>
     /// <exception cref="CallerRefusedException">The password is wrong, or there were too many attempts.</exception>
     public async Task<string?> LogInAsync(string name, string password, bool isRevocable)
@@ -43,7 +45,7 @@ internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequest
     }
 
     /// <summary>Revokes the caller's simple token on all nodes.</summary>
-    /// <returns>False if the caller presented other credentials.</returns>
+    /// <returns>False if authentication is on and the caller did not present a simple token.</returns>
     public async Task<bool> LogOutAsync()
     {
         if (caller.Principal is not { } principal || principal.Digest == 0)
@@ -59,7 +61,8 @@ internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequest
     public Task<string> HashPasswordAsync(string password) => gate.Passwords.HashAsync(password, caller.Address);
 
     /// <summary>
-    /// Whether authentication is on and there is still no leader after a wait short enough for etcdctl.
+    /// Whether authentication is on and there is still no leader after a brief wait. The wait is short so that etcdctl
+    /// does not time out first.
     /// </summary>
     private async Task<bool> HasLostQuorumAsync()
     {
@@ -73,8 +76,8 @@ internal sealed class Login(RequestGate gate, RequestAuthorizer caller, IRequest
     }
 
     /// <summary>
-    /// Issues a local token while there is no quorum. etcd's clients log in before every call, even one that needs no
-    /// quorum, such as a backup.
+    /// Issues a token that is valid only on this node, for use while there is no quorum. etcd's clients log in before
+    /// every call, even one that needs no quorum, such as a backup.
     /// </summary>
     private async Task<string> LogInLocallyAsync(string name, string password)
     {

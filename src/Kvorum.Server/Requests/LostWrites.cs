@@ -5,7 +5,8 @@ namespace Kvorum.Server;
 
 /// <summary>
 /// Detects that a follower's large writes get no response although the leader is stable, as when a link drops
-/// full-sized packets. Each takes seconds to fail, so they are too rare to show in a failure rate. Thread-safe.
+/// full-sized packets. Each such write takes seconds to fail, so they are too few to show in a failure rate.
+/// Thread-safe.
 /// </summary>
 /// <param name="waitMin">
 /// Writes that fail sooner are ignored, because they indicate a short client timeout or an election.
@@ -55,7 +56,8 @@ internal sealed class LostWrites(Func<NodeStatus> status, TimeSpan waitMin, Time
         catch (Exception e) when (
             e is OutcomeUnknownException or OperationCanceledException && time.GetElapsedTime(startedAt) >= waitMin)
         {
-            // Unapplied entries in this node's log indicate a stall, rather than a loss on the way to the leader.
+            // Count the write as lost only if this node is applying its log. Unapplied entries indicate a stall, not a
+            // loss on the way to the leader.
             var now = status();
             if (now.AppliedIndex >= now.LastLogIndex || now.AppliedIndex > start.LastLogIndex)
             {

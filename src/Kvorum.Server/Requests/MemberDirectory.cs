@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server;
 
 /// <summary>The names and addresses of the members, as this node knows them. Thread-safe.</summary>
-/// <param name="clientUrlsOf">The client URLs in a peer's last handshake.</param>
+/// <param name="clientUrlsOf">Returns the client URLs that a peer sent in its last handshake.</param>
 internal sealed class MemberDirectory(
     RequestGate gate, ServerOptions options, IReadOnlyList<ServerMember> initial,
     Func<ulong, IReadOnlyList<string>> clientUrlsOf)
@@ -104,7 +104,10 @@ internal sealed class MemberDirectory(
             : clientUrlsOf(node));
     }
 
-    /// <summary>Returns a member's name, which may be that of the member being added.</summary>
+    /// <summary>
+    /// Returns a member's name. For the member that is being added, which is not in the membership yet, it uses the
+    /// name in <paramref name="added"/>.
+    /// </summary>
     public string NameOf(ulong node, MemberAddress? added) =>
         added is not null && added.Node == node ? added.Name : NameOf(node);
 

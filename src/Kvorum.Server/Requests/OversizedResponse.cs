@@ -13,7 +13,10 @@ internal static class OversizedResponse
         "the node lacks the memory to delete so many keys at once, so nothing was changed; delete a part of the range, "
         + "compact the history, and repeat";
 
-    /// <summary>For a result with <see cref="CommandResult.IsDetailDropped"/>.</summary>
+    /// <summary>
+    /// The error text for a request that was applied, but whose result was too large to keep
+    /// (<see cref="CommandResult.IsDetailDropped"/>).
+    /// </summary>
     public static string Applied(in CommandResult result) =>
         $"the request was applied at revision {result.Revision}"
         + (result.Detail is TxnResult txn ? $" and its compares {(txn.Succeeded ? "held" : "failed")}" : "")

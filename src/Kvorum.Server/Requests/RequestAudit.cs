@@ -3,7 +3,10 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>Writes the audit events of one request.</summary>
-/// <remarks>Buffer space is reserved before a change, because the change cannot be rejected afterwards.</remarks>
+/// <remarks>
+/// Space in the audit log's buffer is reserved before a change, because the change cannot be rejected once it is
+/// applied.
+/// </remarks>
 internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAuthorizer caller)
 {
     private bool _isAudited;
@@ -12,14 +15,15 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
     /// <summary>The member that an administrative request concerns.</summary>
     public string? Target { get; set; }
 
-    /// <returns>The bytes for <see cref="RecordAsync"/>; 0 if such commands are not audited.</returns>
-    /// <exception cref="Kvorum.Node.OverloadedException">The command could not be recorded.</exception>
+    /// <summary>Reserves space in the audit log's buffer for a command's event.</summary>
+    /// <returns>The reserved bytes, to pass to <see cref="RecordAsync"/>; 0 if such commands are not audited.</returns>
+    /// <exception cref="Kvorum.Node.OverloadedException">The audit log cannot accept the event.</exception>
     public long Reserve(Command command) => Covers(command) ? Reserve(new AccessRequirement(Access.User, command)) : 0;
 
     /// <summary>
     /// Reserves space for an administrative change that is not a command. <see cref="End"/> records it.
     /// </summary>
-    /// <exception cref="Kvorum.Node.OverloadedException">The change could not be recorded.</exception>
+    /// <exception cref="Kvorum.Node.OverloadedException">The audit log cannot accept the event.</exception>
     public void ReserveAdministration() => _administrationBytes += Reserve(default(AccessRequirement));
 
     public void Release(long reservedBytes) => log.Release(reservedBytes);
@@ -47,7 +51,10 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
         log.Add(EventOf(result, need) with { IsRefusal = isRefusal });
     }
 
-    /// <summary>Records administration without a command of its own, such as a backup or a membership change.</summary>
+    /// <summary>
+    /// Called when the request ends. Records an administrative request that proposed no command, such as a backup or a
+    /// membership change.
+    /// </summary>
     public void End(bool succeeded)
     {
         if (_administrationBytes > 0)

@@ -43,7 +43,7 @@ internal sealed class RequestAuthorizer : IDisposable
 
     public IPAddress? Address { get; }
 
-    /// <summary>Null until credentials have been verified.</summary>
+    /// <summary>The caller's verified identity; null until its credentials have been verified.</summary>
     public Principal? Principal { get; private set; }
 
     /// <summary>Whether the request has a token or password, valid or not.</summary>
@@ -52,24 +52,26 @@ internal sealed class RequestAuthorizer : IDisposable
     /// <summary>Whether the request has a local token, which only the issuing process accepts.</summary>
     public bool HasLocalToken => LocalTokens.IsLocal(_credentials.Token);
 
-    /// <summary>The rule that admitted the request.</summary>
+    /// <summary>The access level that the request's route or method requires.</summary>
     public Access Rule { get; private set; }
 
     /// <summary>The gRPC method, or the HTTP method and route.</summary>
     public string Action => _frontEnd is FrontEnd.Http ? $"{_method} {_action}" : _action;
 
-    /// <summary>The user name for the audit log. After a wrong password, it is the claimed user.</summary>
+    /// <summary>
+    /// The user name for the audit log. After a wrong password, it is the user that the caller claimed to be.
+    /// </summary>
     public string? AuditName => Principal?.AuditName ?? _claimedUser;
 
-    /// <summary>Null on a node without an audit log.</summary>
+    /// <summary>Writes this request's audit events; null on a node without an audit log.</summary>
     public RequestAudit? Audit { get; }
 
     /// <summary>Users and roles as far as this node has applied them.</summary>
     public AuthState Auth => _loggedAuth ?? _gate.Auth;
 
     /// <summary>
-    /// Whether this node knows the current users and roles. It can turn false once, when a node that started behind
-    /// first contacts a leader.
+    /// Whether this node knows the current users and roles. It can change from true to false once, when a node that
+    /// started with outdated data first contacts a leader.
     /// </summary>
     public bool IsAuthKnown => _gate.IsAuthKnown || _hasCaughtUp;
 
@@ -81,7 +83,9 @@ internal sealed class RequestAuthorizer : IDisposable
     /// <inheritdoc cref="RequestGate.AwaitsAuth"/>
     public bool AwaitsAuth => _gate.AwaitsAuth;
 
-    /// <summary>Fires when the caller stops satisfying the rule that admitted it.</summary>
+    /// <summary>
+    /// Cancelled when the caller loses the access that the request requires, for example because its token was revoked.
+    /// </summary>
     public CancellationToken Revoked
     {
         get
@@ -105,7 +109,10 @@ internal sealed class RequestAuthorizer : IDisposable
         }
     }
 
-    /// <summary>Verifies a token or a certificate, which unlike a password needs no wait.</summary>
+    /// <summary>
+    /// Identifies the caller by a token or a certificate. A password is left for later, because verifying it is
+    /// asynchronous.
+    /// </summary>
     public void IdentifyAtOnce()
     {
         if (Auth is { IsEnabled: true } state && IsAuthKnown)
@@ -114,7 +121,7 @@ internal sealed class RequestAuthorizer : IDisposable
         }
     }
 
-    /// <summary>Sets the rule of the request, and checks it.</summary>
+    /// <summary>Sets the access level that the request requires, and checks that the caller has it.</summary>
     /// <param name="action">The gRPC method or the route, for the audit log.</param>
     /// <exception cref="CallerRefusedException">The caller does not satisfy the rule.</exception>
     public ValueTask AuthorizeAsync(Access rule, string action)
@@ -166,7 +173,9 @@ internal sealed class RequestAuthorizer : IDisposable
         return refusal is Refusal.WrongPassword && !wasEnabled ? await CheckAsync(need).ConfigureAwait(false) : refusal;
     }
 
-    /// <summary>Waits until <see cref="IsAuthKnown"/>.</summary>
+    /// <summary>
+    /// Catches up with the leader, so that this node knows the current users and roles (<see cref="IsAuthKnown"/>).
+    /// </summary>
     /// <exception cref="AuthUnknownException">The node did not catch up in time.</exception>
     public async Task LearnRulesAsync()
     {
@@ -236,7 +245,8 @@ internal sealed class RequestAuthorizer : IDisposable
     public IDisposable OnAuthChanged(Action changed) => _gate.Monitor.Subscribe(changed);
 
     /// <summary>
-    /// Checks the request's rule again, because a wiped node admits every caller until it has contacted a leader.
+    /// Checks the caller's access again, because a node whose data was wiped admits every caller until it has contacted
+    /// a leader.
     /// </summary>
     public ValueTask RecheckRuleAsync()
     {
@@ -357,7 +367,8 @@ internal sealed class RequestAuthorizer : IDisposable
     {
         try
         {
-            // Leaves time to send the reason before the caller's own deadline.
+            // Wait for only three quarters of the remaining time, so that the error reaches the client before its own
+            // deadline.
             await _gate.RunningNode.ReadAsync(
                 RequestGate.AnyKey, Consistency.Local, _deadline.Remaining * 3 / 4, _deadline.Cancel)
                 .ConfigureAwait(false);

@@ -14,7 +14,7 @@ internal sealed class RequestCounters
     private long _healthPasses;
     private long _healthFailures;
 
-    /// <summary>The classes, in the order of <see cref="ClassOf"/>.</summary>
+    /// <summary>The names of the route classes, indexed by the result of <see cref="ClassOf"/>.</summary>
     public static ReadOnlySpan<string> RouteClasses => Names;
 
     private static readonly string[] Names = ["kv", "keys", "admin", "health", "metrics", "short", "etcd"];

@@ -5,8 +5,9 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The single entrance to the node: owns the credential checks, memory budget, timeout and request metrics.
-/// Network callers enter as a <see cref="ClientRequest"/>, callers in this process as a <see cref="GatedKvorum"/>.
+/// The entry point for all requests to the node. It owns the credential checks, memory budget, timeout and request
+/// metrics. Network callers use it through a <see cref="ClientRequest"/>, and callers in this process through a
+/// <see cref="GatedKvorum"/>.
 /// </summary>
 internal sealed class RequestGate
 {
@@ -21,10 +22,13 @@ internal sealed class RequestGate
     private volatile bool _isSuspended;
     private volatile bool _awaitsAuth;
 
-    /// <summary>What the node knew before a lab restarted it, for as long as its successor knows less.</summary>
+    /// <summary>
+    /// The users and roles from before the fault-injection lab restarted the node. They are used until the restarted
+    /// node knows the current ones.
+    /// </summary>
     private volatile AuthState? _authBeforeRestart;
 
-    /// <param name="logger">For slow requests, waits and refusals.</param>
+    /// <param name="logger">Logs slow requests, waits and refusals.</param>
     public RequestGate(
         IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
         TimeProvider time)
@@ -56,7 +60,7 @@ internal sealed class RequestGate
 
     public RequestLimits Limits { get; }
 
-    /// <summary>The shortest time to live: one and a half election timeouts, rounded up.</summary>
+    /// <summary>The minimum lease TTL: one and a half election timeouts, rounded up to whole seconds.</summary>
     public long TtlSecondsMin { get; }
 
     public AuthState Auth => _authBeforeRestart is { } before && !_node.IsAuthKnown ? before : _node.Auth;
@@ -73,10 +77,12 @@ internal sealed class RequestGate
     /// <inheritdoc cref="IKvorum.LoggedAuth"/>
     public AuthState? LoggedAuth => IsAuthKnown ? Auth : _node.LoggedAuth;
 
-    /// <summary>Clients are refused while authentication is off.</summary>
+    /// <summary>Whether the node is configured to refuse clients while authentication is off.</summary>
     public bool AwaitsAuth => _requiresAuth || _awaitsAuth;
 
-    /// <summary>Clients are refused until authentication is first enabled, and that has not happened.</summary>
+    /// <summary>
+    /// Whether the node is refusing clients because it is waiting for authentication to be enabled for the first time.
+    /// </summary>
     public bool AwaitsFirstAuth => _awaitsAuth && !Auth.IsEnabled;
 
     public Passwords Passwords { get; }
@@ -85,7 +91,7 @@ internal sealed class RequestGate
 
     public AuthMonitor Monitor { get; }
 
-    /// <summary>The common name of a client certificate names a user.</summary>
+    /// <summary>Whether the common name of a client certificate is accepted as the user name.</summary>
     public bool TrustsCertificates { get; }
 
     public AuditLog? Audit { get; }
@@ -104,7 +110,7 @@ internal sealed class RequestGate
 
     public NodeStatus Status => _node.Status;
 
-    /// <summary>Those of the current node; they start again when a lab restarts it.</summary>
+    /// <summary>The node's metrics. They are reset when the fault-injection lab restarts the node.</summary>
     public NodeMetrics Metrics => _metrics;
 
     public Migration? Migration => _node.Migration;
@@ -115,7 +121,7 @@ internal sealed class RequestGate
 
     public long Revision => RunningNode.Revision;
 
-    /// <summary>Null for a stand-in.</summary>
+    /// <summary>The node as a <c>KvorumNode</c>; null if it is a substitute, such as a test double.</summary>
     public KvorumNode? LocalNode => _node as KvorumNode;
 
     public bool IsSuspended => _isSuspended;
@@ -124,10 +130,14 @@ internal sealed class RequestGate
         : _isSuspended ? throw new NoLeaderException()
         : _node;
 
-    /// <summary>Operations fail with this reason until <see cref="Open"/>; the status stays readable.</summary>
+    /// <summary>
+    /// Makes operations fail with this reason until <see cref="Open"/> is called. The status stays readable.
+    /// </summary>
     public void Close(string reason) => _closedBecause = reason;
 
-    /// <summary>Meanwhile operations fail as if there were no leader, so callers retry.</summary>
+    /// <summary>
+    /// Suspends or resumes serving. While suspended, operations fail as if there were no leader, so clients retry.
+    /// </summary>
     public void Suspend(bool isSuspended) => _isSuspended = isSuspended;
 
     public void Open(KvorumNode restarted)
@@ -143,7 +153,7 @@ internal sealed class RequestGate
     public Task CatchUpAsync(Consistency consistency, IRequestDeadline deadline) =>
         RunningNode.ReadAsync(AnyKey, consistency, deadline.Remaining, deadline.Cancel);
 
-    /// <summary>Catches up if that takes no more than a second.</summary>
+    /// <summary>Tries for up to a second to catch up with the leader, and returns normally if that fails.</summary>
     public async Task TryCatchUpAsync(IRequestDeadline deadline)
     {
         try
@@ -153,7 +163,7 @@ internal sealed class RequestGate
         }
         catch (KvorumException)
         {
-            // The request goes on with what this node knows.
+            // The request continues with this node's possibly outdated state.
         }
     }
 

@@ -3,8 +3,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Adds a write's arrival and response to the timings of its log entry (docs/formats.md, Recordings), while the node
-/// times entries for an open dashboard. Thread-safe.
+/// Records when a write arrived and when its response was sent, as part of its log entry's timings (docs/formats.md,
+/// Recordings). It is active only while the node times entries for an open dashboard. Thread-safe.
 /// </summary>
 internal sealed class RequestTimer(Recording recording)
 {
@@ -19,7 +19,7 @@ internal sealed class RequestTimer(Recording recording)
     private long _second;
     private int _started;
 
-    /// <returns>A timestamp, or 0 while nothing is timed.</returns>
+    /// <returns>The request's arrival timestamp; 0 while timing is off.</returns>
     public long Arrive() => recording.TimingStride == 0 ? 0 : Time.GetTimestamp();
 
     /// <returns>Null if the write is not timed.</returns>

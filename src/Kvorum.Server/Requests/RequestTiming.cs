@@ -2,7 +2,10 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>A request's deadline and phase durations. A mutable struct saves an allocation; never copy it.</summary>
+/// <summary>
+/// A request's deadline and the durations of its phases. It is a mutable struct to save an allocation, so never copy
+/// it.
+/// </summary>
 internal struct RequestTiming
 {
     private readonly RequestGate _gate;
@@ -61,8 +64,8 @@ internal struct RequestTiming
     }
 
     /// <summary>
-    /// Records that the node has returned. The clock is read only for a large response, because only that can wait for
-    /// the client.
+    /// Records that the node has returned a result. It reads the clock only for a large response, because only sending
+    /// a large response can be delayed by the client.
     /// </summary>
     public void LeaveNode(bool isResponseLarge) => _leftAfter = isResponseLarge ? Elapsed : null;
 

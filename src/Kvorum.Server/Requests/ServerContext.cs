@@ -2,9 +2,12 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The parts of a server that its features share. A feature that needs one part takes only that.</summary>
-/// <param name="Recording">What happened on this node since the process started.</param>
-/// <param name="NewMemberClient">Makes a client for requests to other members, with this node's credentials.</param>
+/// <summary>
+/// The components of a server that its features share. A feature that needs only one of them takes that component
+/// instead.
+/// </summary>
+/// <param name="Recording">The record of this node's events since the process started.</param>
+/// <param name="NewMemberClient">Creates a client for requests to other members, with this node's credentials.</param>
 internal sealed record ServerContext(
     ServerOptions Options, RequestGate Gate, MemberDirectory Members, Recording Recording,
     Func<HttpClient> NewMemberClient, JobRunner Jobs, TimeProvider Time) : IDisposable

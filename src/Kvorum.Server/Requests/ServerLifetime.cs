@@ -20,14 +20,17 @@ internal sealed class ServerLifetime : IDisposable
 
     public long UptimeSeconds => (long)(_time.GetUtcNow() - StartedAt).TotalSeconds;
 
-    /// <summary>True once the server stops: it is no longer ready and takes no new work.</summary>
+    /// <summary>
+    /// Whether the server has begun to shut down, after which it is not ready and accepts no new work.
+    /// </summary>
     public bool IsDraining => _draining.IsCancellationRequested;
 
-    /// <summary>Fires once the server stops. It stays valid after disposal.</summary>
+    /// <summary>Cancelled when the server begins to shut down. It stays valid after disposal.</summary>
     public CancellationToken Draining { get; }
 
     /// <summary>
-    /// Fires when the server stops or the lab stops the node. Used by streams that follow the node's changes.
+    /// Cancelled when the server shuts down or the fault-injection lab stops the node. Streams that follow the node's
+    /// changes use it.
     /// </summary>
     public CancellationToken NodeStreamsEnd { get; private set; }
 

@@ -10,9 +10,10 @@ namespace Kvorum.Server;
 /// </summary>
 internal readonly record struct NodeWork(long SyncMicroseconds, long ApplyMicroseconds, long LeaderChanges);
 
-/// <param name="Before">Receiving, authorizing and waiting for memory.</param>
-/// <param name="InNode">Waiting for a quorum, applying or reading.</param>
-/// <param name="After">Encoding and sending a large response.</param>
+/// <summary>A slow request, with the time that it spent in each phase.</summary>
+/// <param name="Before">The time spent receiving the request, authorizing it and waiting for memory.</param>
+/// <param name="InNode">The time spent waiting for a quorum, and applying or reading.</param>
+/// <param name="After">The time spent encoding and sending a large response.</param>
 internal sealed record SlowRequest(
     string Action, ReadOnlyMemory<byte> Key, IPAddress? Address, bool Succeeded, TimeSpan Before, TimeSpan InNode,
     TimeSpan After, NodeWork WorkBefore);
@@ -44,7 +45,8 @@ internal sealed class SlowRequestLog(RequestGate gate, TimeSpan electionTimeout,
 
     public void Add(SlowRequest request)
     {
-        // Without a leader every retry fails slowly, and the self-check has logged that once.
+        // Skip failures while there is no leader. Every retry then fails slowly, and the self-check has already logged
+        // the missing leader.
         if ((!request.Succeeded && gate.Status.Leader is null) || !TryTakeLine(out var omitted))
         {
             return;

@@ -21,7 +21,7 @@ internal static class AuthRoutes
         var caller = ClientRequest.Of(http).Caller;
         if (await caller.CheckAsync(new AccessRequirement(Access.User)).ConfigureAwait(false) is Refusal.WrongPassword)
         {
-            _ = caller.Refuse(Refusal.WrongPassword); // Audited like any failed login.
+            _ = caller.Refuse(Refusal.WrongPassword); // Only audits the failed login; nothing is thrown.
         }
 
         var user = caller.User;

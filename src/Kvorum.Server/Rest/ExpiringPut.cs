@@ -5,7 +5,9 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>A put with a time to live, at any cluster version.</summary>
+/// <summary>
+/// Writes a key with a TTL. If the cluster version is too old to do that in one command, it uses a separate lease.
+/// </summary>
 internal static class ExpiringPut
 {
     /// <param name="write">Proposes the put, and throws a <see cref="ProblemException"/> if it is not applied.</param>
@@ -43,8 +45,8 @@ internal static class ExpiringPut
     }
 
     /// <summary>
-    /// Chooses the lease id. Within a session it is deterministic, because a retry with another id would count as a
-    /// different request.
+    /// Chooses the lease id. Within a client session it is deterministic, because a retry with another id would be
+    /// treated as a different request.
     /// </summary>
     private static long LeaseOf(Put put, SessionStamp? session)
     {

@@ -11,13 +11,13 @@ internal static class FormValue
 {
     private const string Field = "value";
 
-    /// <summary>The most fields or parts of a form.</summary>
+    /// <summary>The maximum number of fields or parts in a form.</summary>
     private const int FieldsMax = 64;
 
     /// <summary>The longest boundary between parts, in characters (RFC 2046 §5.1.1).</summary>
     private const int BoundaryMax = 70;
 
-    /// <returns>Null when there is no such field.</returns>
+    /// <returns>The field's bytes; null if the form has no <c>value</c> field.</returns>
     /// <exception cref="ProblemException">The body is too large or is not a form.</exception>
     public static async ValueTask<byte[]?> ReadAsync(HttpContext http)
     {

@@ -15,8 +15,9 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
     /// </summary>
     private const int StepMin = 8;
 
-    /// <param name="Row">Null for a folder.</param>
-    /// <param name="Count">Keys in the folder, at most <see cref="RestLimits.FolderKeysMax"/>.</param>
+    /// <summary>An entry of a listing: a key or a folder.</summary>
+    /// <param name="Row">The key's row; null for a folder.</param>
+    /// <param name="Count">The number of keys in the folder, capped at <see cref="RestLimits.FolderKeysMax"/>.</param>
     public readonly record struct Item(byte[] Name, KeyValue? Row, long Count);
 
     /// <summary>Returns the key at which the listing continues after a key or folder.</summary>

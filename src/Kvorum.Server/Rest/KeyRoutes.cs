@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>One key and its raw value: <c>/v1/kv/{key}</c>.</summary>
+/// <summary>Reads, writes and deletes one key with its raw value: <c>/v1/kv/{key}</c>.</summary>
 internal static class KeyRoutes
 {
     public const string RevisionHeader = "X-Kvorum-Revision";
@@ -119,7 +119,7 @@ internal static class KeyRoutes
     }
 
     /// <summary>
-    /// Runs one operation if the caller's condition holds; both are decided in one step of the state machine.
+    /// Runs one operation if the caller's condition holds. The check and the operation are one atomic transaction.
     /// </summary>
     /// <returns>The operation's result.</returns>
     private static async Task<CommandResult> ProposeIfAsync(

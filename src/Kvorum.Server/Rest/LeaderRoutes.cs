@@ -41,7 +41,7 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
         }
         catch (OutcomeUnknownException) when (directory.Status.Leader is { } leader)
         {
-            // A failed transfer is harmless, so report the outcome based on the current leader.
+            // The transfer's outcome is unknown, so judge it by the current leader. A failed transfer is harmless.
             if (to is null ? leader == before : leader != to)
             {
                 throw new ProblemException(Problem.NotTakenOver, DescribeFailedTransfer(to, leader, leader == before));
@@ -65,7 +65,10 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             + $"{directory.NameOf(leader)} {(isSameLeader ? "remains the leader" : "became leader instead")}.";
     }
 
-    /// <summary>The node named by <c>{"to": "n2"}</c>; null when the body names nobody or is missing.</summary>
+    /// <summary>
+    /// Returns the id of the node that a body such as <c>{"to": "n2"}</c> names; null if the body is missing or names
+    /// no node.
+    /// </summary>
     private async Task<ulong?> ReadTargetAsync(HttpContext http)
     {
         if (http.Request.ContentType is null && http.Request.ContentLength is null or 0)
@@ -89,7 +92,9 @@ internal sealed class LeaderRoutes(MemberDirectory directory)
             Problem.MemberNotFound, $"to: expected the name of a member, found {Problem.Quote(name)}.");
     }
 
-    /// <summary>The connected voter of the highest priority, if that is higher than the leader's.</summary>
+    /// <summary>
+    /// Returns the connected voter with the highest leader priority, if that exceeds the leader's; otherwise null.
+    /// </summary>
     private static ulong? Preferred(NodeStatus status)
     {
         var priority = status.Members.FirstOrDefault(member => member.Node == status.Leader).LeaderPriority;

@@ -6,11 +6,11 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Keys by prefix, page by page at one revision: <c>GET /v1/kv</c>.</summary>
+/// <summary>Lists the keys under a prefix, in pages that all use the same revision: <c>GET /v1/kv</c>.</summary>
 /// <remarks>
 /// A page reads the keys first, and then their values one by one until it reaches its size limit. This bounds the
-/// copied bytes however large the values are. The values can be read locally, because a revision never changes and this
-/// node already had it for the keys.
+/// copied bytes however large the values are. The values are read locally, which is safe because the data at a revision
+/// never changes, and reading the keys has shown that this node has that revision.
 /// </remarks>
 internal static class ListRoute
 {
@@ -112,10 +112,10 @@ internal static class ListRoute
     }
 
     /// <summary>
-    /// Reserves memory for a row and writes it; the buffer itself cannot wait for memory. If a wait is needed, it
-    /// reserves the estimated size of the whole page.
+    /// Reserves memory for a row and then writes it, because the response buffer cannot wait for memory itself. If it
+    /// has to wait, it reserves the estimated size of the entire page.
     /// </summary>
-    /// <returns>How many bytes the key and its value have.</returns>
+    /// <returns>The size of the key and its value in bytes.</returns>
     private static async ValueTask<int> AddItemAsync(
         HttpContext http, Utf8JsonWriter json, KeyValue row, int rowsLeft, QueryOptions options)
     {
@@ -123,7 +123,7 @@ internal static class ListRoute
         var rowBytes = row.Key.Length + row.Value.Length;
         var heldBytes = json.BytesCommitted + json.BytesPending + rowBytes;
 
-        // The writer asks for memory in steps, and base64 or escapes make a row longer.
+        // Reserve extra, because the JSON writer grows its buffer in steps, and base64 or escaping makes a row longer.
         var neededBytes = heldBytes + rowBytes + (2 * MemoryCosts.IncludedBytes);
         if (heldBytes > MemoryCosts.IncludedBytes / 2 && !memory.Response.TryGrow(neededBytes))
         {
@@ -191,7 +191,8 @@ internal static class ListRoute
             AtRevision = cursor?.Revision ?? options.At,
             Limit = options.Limit,
             KeysOnly = true,
-            SkipsCount = cursor is not null && options.Delimiter.Length == 0, // The cursor has the count.
+            // The cursor already holds the total count.
+            SkipsCount = cursor is not null && options.Delimiter.Length == 0,
             CountOnly = options.CountOnly,
             SortTarget = options.SortTarget,
             SortOrder = options.IsDescending ? SortOrder.Descend : SortOrder.Ascend,

@@ -53,7 +53,8 @@ internal sealed class LockRoutes(Func<LogMarks> currentMarks, TimeProvider time)
         var scan = create();
         do
         {
-            // Leaves the thread that completed the catch-up, and lets other requests run between steps.
+            // Yield to the thread pool, so that the scan does not run on the thread that completed the catch-up, and
+            // other requests can run between steps.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();

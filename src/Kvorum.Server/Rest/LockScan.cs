@@ -7,7 +7,9 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Finds locks, semaphores and elections, and tells who holds them (docs/formats.md, "Lock keys").</summary>
+/// <summary>
+/// Finds locks, semaphores and elections, and reports their holders and waiters (docs/formats.md, "Lock keys").
+/// </summary>
 internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<LockReport>(prefix, from, itemsMax, marks, time)
 {
@@ -93,7 +95,7 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
         }
     }
 
-    /// <summary>The last part of a key of Kvorum.DistributedLock.</summary>
+    /// <summary>Matches the last segment of a key that Kvorum.DistributedLock creates.</summary>
     [GeneratedRegex(@"\A[0-9a-f]{16}-[0-9]+[rx]\z")]
     private static partial Regex TicketId();
 
@@ -129,8 +131,8 @@ internal sealed partial class LockScan(byte[] prefix, byte[] from, int itemsMax,
     }
 
     /// <summary>
-    /// Reads a contender's claim and value. An election candidate's claim is in a key outside the folder, which the
-    /// caller may not be permitted to read.
+    /// Reads a contender's value and its claim, the JSON with which Kvorum's client describes itself. An election
+    /// candidate's claim is in a key outside the folder, which the caller may not be permitted to read.
     /// </summary>
     private (ClientClaim? Claim, EncodedBytes? Value) Read(
         IEngineView view, TenantVisibility visibility, byte[] folder, LockEntry entry)

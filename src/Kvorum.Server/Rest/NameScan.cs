@@ -5,12 +5,12 @@ namespace Kvorum.Server.Rest;
 
 /// <summary>
 /// Scans incrementally for locks or queues, which it recognizes by the pattern of their keys under <c>NAME/</c>. Each
-/// is described from a single view, and only if the caller may read all its keys.
+/// lock or queue is read from one consistent view, and is listed only if the caller may read all its keys.
 /// </summary>
 /// <param name="from">The first key to examine; empty for all.</param>
 internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
 {
-    /// <summary>A listing ends once its names and values exceed this.</summary>
+    /// <summary>A listing ends once its names and values exceed this many bytes.</summary>
     public const int BytesMax = 256 << 10;
 
     /// <summary>Values are truncated to this length in the listing.</summary>
@@ -50,7 +50,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>Rows read so far.</summary>
     public long Rows { get; private set; }
 
-    /// <summary>The most rows that are read to describe one name.</summary>
+    /// <summary>The maximum number of rows that are read to describe one lock or queue.</summary>
     public int NameRowsMax { get; init; } = 250_000;
 
     /// <summary>Whether the row limit for the current name has been exceeded.</summary>
@@ -111,10 +111,14 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
 
     protected bool IsDescribed(ReadOnlySpan<byte> folder) => _seen.Contains(Convert.ToBase64String(folder));
 
-    /// <summary>Allows another <see cref="NameRowsMax"/> rows.</summary>
+    /// <summary>
+    /// Resets the row limit for the current name, which allows another <see cref="NameRowsMax"/> rows.
+    /// </summary>
     protected void RenewRows() => _rowsBeforeName = Rows;
 
-    /// <summary>Visits the keys under a prefix, until <see cref="IsPartial"/>.</summary>
+    /// <summary>
+    /// Visits the keys under a prefix, stopping early if the row limit is exceeded (<see cref="IsPartial"/>).
+    /// </summary>
     protected void Visit(IEngineView view, byte[] folder, long revision, RowTest visit)
     {
         var visitor = new Visitor((in row) =>
@@ -125,7 +129,9 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
         view.Scan(KeyRange.Between(folder, RangeQuery.Prefix(folder).RangeEnd.Span), revision, ref visitor);
     }
 
-    /// <summary>The first deletion of a key after a revision; null if there is none.</summary>
+    /// <summary>
+    /// Returns the revision at which a key was first deleted after the given revision; null if it was not.
+    /// </summary>
     protected long? DeletionOf(IEngineView view, byte[] key, long revision)
     {
         long? found = null;
@@ -140,7 +146,8 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
         return found;
     }
 
-    /// <param name="isExact">False if the event happened at this revision or earlier.</param>
+    /// <summary>Returns a revision with the time at which this node applied it.</summary>
+    /// <param name="isExact">False if the revision is only an upper bound for the event that it dates.</param>
     protected RevisionTime TimeOf(long revision, bool isExact = true) =>
         marks.Of(revision) is { } mark
             ? new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), isExact && mark.IsPrecise)

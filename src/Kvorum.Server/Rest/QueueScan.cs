@@ -6,7 +6,7 @@ using QueueId = Kvorum.Client.QueueId;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Finds the client's queues: keys NAME/items/ID and NAME/dead/ID.</summary>
+/// <summary>Finds the queues of Kvorum's client library by their keys, NAME/items/ID and NAME/dead/ID.</summary>
 internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMarks marks, TimeProvider time)
     : NameScan<QueueReport>(prefix, from, itemsMax, marks, time)
 {
@@ -73,7 +73,7 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
             EncodedBytes.Of(folder.AsSpan(..^1)), depth, taken, delayed, dead, isPartial,
             depth > 0 ? OldestOf(view, folder, oldestKey) : null, letters);
 
-        // Each part has its own limit, so that a large one does not make another look empty.
+        // Each subfolder gets its own row limit, so that a large one does not use it up and make the others look empty.
         void Count(ReadOnlySpan<byte> part, RowTest visit)
         {
             RenewRows();
@@ -83,8 +83,9 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
     }
 
     /// <summary>
-    /// Whether a "taken" marker stands for a retry delay rather than a consumer. A delay's marker is created in the
-    /// same revision as the failed item's new key. Release 0.4 writes the existing marker again instead.
+    /// Whether a key under taken/ stands for a retry delay rather than for a consumer that holds the item. A delay's
+    /// key is created in the same revision as the failed item's new key. Clients of release 0.4 signal a delay by
+    /// overwriting the existing key instead.
     /// </summary>
     private static bool IsDelay(IEngineView view, byte[] folder, in Row marker)
     {
@@ -109,7 +110,7 @@ internal sealed class QueueScan(byte[] prefix, byte[] from, int itemsMax, LogMar
             return null;
         }
 
-        // The attempt that is running has already been counted.
+        // If a consumer is working on the item, the version already counts that attempt, so subtract it.
         var id = QueueId.Of(key);
         var header = item.Header;
         var isCounted = header.Version > 1 ? takenAt == header.Mod.Main : id.State is ItemState.Held;

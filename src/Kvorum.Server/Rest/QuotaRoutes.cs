@@ -24,7 +24,8 @@ internal sealed class QuotaRoutes(RequestGate gate)
         .. Changes("/v1/quotas/default", QueryFields.None, _ => new UserQuota("")),
     ];
 
-    /// <param name="subject">The quota that a request names, without limits.</param>
+    /// <summary>Returns the PUT and DELETE routes for one kind of quota.</summary>
+    /// <param name="subject">Returns the quota that a request's query identifies, with no limits set.</param>
     private RestRoute[] Changes(string path, QueryFields fields, Func<QueryOptions, Quota> subject) =>
     [
         new(Verbs.Put, path, Access.Root, (http, at) => SetAsync(http, subject(QueryOptions.Parse(at.Query, fields)))),

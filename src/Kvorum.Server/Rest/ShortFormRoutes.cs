@@ -176,7 +176,7 @@ internal sealed class ShortFormRoutes(ServerContext context)
             await FindAsync(http, key).ConfigureAwait(false);
         }
 
-        // 307 keeps the method and the body; 302 is what clients of this interface expect of a read.
+        // Use 307 for a write, because it keeps the method and the body. Clients of this API expect 302 for a read.
         var response = http.Response;
         response.StatusCode = HttpMethods.IsPost(http.Request.Method)
             ? StatusCodes.Status307TemporaryRedirect

@@ -7,7 +7,7 @@ namespace Kvorum.Server.Rest;
 /// <summary>JSON helpers shared by the quota and usage responses.</summary>
 internal static class TenantJson
 {
-    /// <summary>Responds with one object, charged to the memory budget as it grows.</summary>
+    /// <summary>Responds with a JSON object, whose buffer is charged to the memory budget as it grows.</summary>
     public static async Task SendAsync(HttpContext http, Action<Utf8JsonWriter> writeMembers)
     {
         using var body = new ResponseBuffer(RequestMemory.Of(http));

@@ -26,7 +26,10 @@ internal sealed class TenantVisibility
     /// <inheritdoc cref="AuthUser.Readable"/>
     public IEnumerable<KeyPermission> Readable => _isOpen ? AllKeys : _user?.Readable ?? [];
 
-    /// <summary>The readable parts of a range, from a key on. An end of one zero byte means no end.</summary>
+    /// <summary>
+    /// Returns the readable parts of a range, starting at <paramref name="from"/>. An end of one zero byte means that a
+    /// part has no upper bound.
+    /// </summary>
     public static IEnumerable<(ReadOnlyMemory<byte> First, ReadOnlyMemory<byte> End)> Clip(
         IEnumerable<KeyPermission> readable, RangeQuery range, ReadOnlyMemory<byte> from)
     {

@@ -83,7 +83,8 @@ internal static class TxnRoutes
             throw new ProblemException(Problem.BadBody, $"Body: {broken}.");
         }
 
-        // An applied write's response cannot be rejected, so reserve memory for worst-case escaping.
+        // Reserve memory for worst-case JSON escaping before a write, because its response cannot be rejected once the
+        // write is applied.
         var isWrite = command is not Txn { IsReadOnly: true };
         var copies = isWrite ? MemoryCosts.EscapedCopies : 2;
 

@@ -13,7 +13,7 @@ internal sealed class UpgradeRoutes(MemberDirectory directory)
         new(Verbs.Post, "/v1/upgrade/finalize", Access.Root, FinalizeAsync),
     ];
 
-    /// <returns>Null for a cluster version that no earlier release supports.</returns>
+    /// <returns>The oldest release that supports a cluster version; null if no earlier release supports it.</returns>
     internal static string? OldestReleaseFor(int clusterVersion) => clusterVersion switch
     {
         <= ClusterVersion.Initial => "0.1",

@@ -8,7 +8,7 @@ namespace Kvorum.Server.Rest;
 /// <summary>Reports storage by prefix and load by user: <c>/v1/usage</c>.</summary>
 internal sealed class UsageRoutes(RequestGate gate)
 {
-    /// <summary>The most prefixes, and the most users, in a response.</summary>
+    /// <summary>The maximum number of prefixes, and of users, in a response.</summary>
     public const int RowsMax = 1_000;
 
     /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
@@ -99,13 +99,15 @@ internal sealed class UsageRoutes(RequestGate gate)
         }).ConfigureAwait(false);
     }
 
-    /// <returns>What the caller could see at the last step.</returns>
+    /// <summary>Runs the scan in steps until it is complete or the page's time limit is reached.</summary>
+    /// <returns>The caller's permissions as of the last step.</returns>
     private async Task<TenantVisibility> RunAsync(UsageScan scan, ClientRequest request)
     {
         var began = gate.Budget.Time.GetTimestamp();
         while (true)
         {
-            // Leaves the thread that completed the catch-up, and lets other requests run between steps.
+            // Yield to the thread pool, so that the scan does not run on the thread that completed the catch-up, and
+            // other requests can run between steps.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             request.Cancel.ThrowIfCancellationRequested();
             using var view = request.OpenView();

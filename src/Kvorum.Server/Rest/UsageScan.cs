@@ -3,8 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Rest;
 
 /// <summary>
-/// Sums the sizes of keys and values one level below a prefix, step by step, and keeps the largest groups. The keys of
-/// a group are adjacent, so only one group is open at a time. No value is read.
+/// Sums the sizes of keys and values for each folder (group) one level below a prefix, in steps, and keeps the largest
+/// groups. A group's keys are adjacent, so only one group is being summed at a time. The values themselves are not
+/// read.
 /// </summary>
 /// <param name="from">The first key to count; empty for all.</param>
 internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, byte[] from)
@@ -40,8 +41,8 @@ internal sealed class UsageScan(byte[] prefix, byte[] delimiter, int groupsMax, 
     }
 
     /// <summary>
-    /// The largest groups, largest first. A group at which this scan began or stopped is always among them, so that the
-    /// pages of a scan add up to the exact result.
+    /// Returns the largest groups, largest first. A group that spans a page boundary is always included, so that its
+    /// parts on successive pages add up to its exact size.
     /// </summary>
     public IEnumerable<Group> Finish()
     {

@@ -13,7 +13,8 @@ namespace Kvorum.Server;
 internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
 {
     /// <summary>
-    /// The credentials when this check was created, which are no newer than those used by the handshake.
+    /// The credentials at the time this check was created. They are no newer than those that the handshake uses, so no
+    /// reload is missed when comparing them with the current ones.
     /// </summary>
     private readonly TlsCredentials _before = own.Current;
 
@@ -56,7 +57,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     }
 
     /// <summary>
-    /// Rechecks the accepted certificate against the current CA file and revocation lists; null if it is still trusted.
+    /// Rechecks the accepted certificate against the current CA file and revocation lists. Returns the reason to
+    /// distrust it, or null if it is still trusted.
     /// </summary>
     public string? WhyNoLongerTrusted()
     {
@@ -79,7 +81,8 @@ internal sealed class CertificateCheck(LiveCredentials own, bool isOfClient)
     }
 
     /// <summary>
-    /// Rebuilds the chain after its root has left the CA file, because the CA may have been renewed with the same key.
+    /// Rebuilds the chain after its root has been removed from the CA file, because the CA may have been renewed with
+    /// the same key. Returns the reason for a failure, or null.
     /// </summary>
     private string? WhyNoAnchor(X509Certificate2[] path, TlsCredentials now)
     {

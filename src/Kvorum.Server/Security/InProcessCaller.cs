@@ -1,7 +1,8 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// A connection feature that only the in-memory listener sets, so nothing that a network caller sends can imitate it.
+/// A connection feature that identifies a caller in this process. Only the in-memory listener sets it, so a network
+/// caller cannot forge it.
 /// </summary>
 /// <param name="Closing">Ends in-process streams, which stay open longer than network streams during shutdown.</param>
 internal sealed record InProcessCaller(CancellationToken Closing);

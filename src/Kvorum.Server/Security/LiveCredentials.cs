@@ -34,7 +34,9 @@ internal sealed class LiveCredentials : IDisposable
         _current = now;
     }
 
-    /// <exception cref="ArgumentException">A file is missing or wrong; the message names flag and file.</exception>
+    /// <exception cref="ArgumentException">
+    /// A file is missing or invalid; the message names the flag and the file.
+    /// </exception>
     public LiveCredentials(TlsFiles files, TlsFlags flags, ILogger logger, TimeProvider time)
     {
         Files = files;
@@ -72,10 +74,12 @@ internal sealed class LiveCredentials : IDisposable
         }
     }
 
-    /// <summary>Closes a connection if its certificate is revoked, or its CA leaves the trust file.</summary>
+    /// <summary>
+    /// Registers a connection to be closed if its certificate is later revoked, or its CA is removed from the CA file.
+    /// </summary>
     /// <param name="check">The check that accepted the remote certificate.</param>
-    /// <param name="party">The other end, for the log.</param>
-    /// <returns>Dispose it when the connection ends. Null if no certificate was verified.</returns>
+    /// <param name="party">A description of the remote end, for the log.</param>
+    /// <returns>The registration, to dispose when the connection ends; null if no certificate was verified.</returns>
     public IDisposable? Supervise(CertificateCheck check, string party, Action close)
     {
         if (_timer is null || !check.HasAccepted)
@@ -229,7 +233,8 @@ internal sealed class LiveCredentials : IDisposable
                     _hasEnded = true;
                     owner._logger?.TrustEnded(party, reason);
 
-                    // Closing may run the connection's own code inline, which takes other locks.
+                    // Close on a pool thread, because closing may run the connection's own code inline, which takes
+                    // other locks.
                     ThreadPool.QueueUserWorkItem(_ => Close());
                 }
             }

@@ -25,7 +25,7 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
 {
     private const int BytesMax = 4 << 20;
 
-    /// <exception cref="ArgumentException">It cannot be read.</exception>
+    /// <exception cref="ArgumentException">The file cannot be read.</exception>
     public static RevocationList Read(string flag, string path)
     {
         try
@@ -68,12 +68,13 @@ internal sealed record RevocationList(string Flag, string Path, string Content)
         {
             yield return reader.ReadEncodedValue().ToArray();
         }
-        while (reader.HasData && reader.PeekTag() == Asn1Tag.Sequence); // A line feed may follow.
+        while (reader.HasData && reader.PeekTag() == Asn1Tag.Sequence); // Stop at trailing data, such as a line feed.
     }
 
     private static IEnumerable<IssuerAndSerial> EntriesOf(byte[] der)
     {
-        _ = CertificateRevocationListBuilder.Load(der, out _, out _); // Validates, but cannot list the entries.
+        // Loading only validates the list, because that API cannot enumerate the entries.
+        _ = CertificateRevocationListBuilder.Load(der, out _, out _);
 
         // The sequences are the signature algorithm, the issuer and, unless the list is empty, the entries.
         var sequences = new List<ReadOnlyMemory<byte>>();

@@ -6,10 +6,15 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>--auto-tls and --peer-auto-tls: a certificate in the data directory, where etcd keeps its own.</summary>
+/// <summary>
+/// Implements --auto-tls and --peer-auto-tls with a self-signed certificate, stored in the data directory at the same
+/// path as in etcd.
+/// </summary>
 internal static class SelfSignedCertificate
 {
-    /// <summary>Generates the files unless they exist, fit the URLs and have over a month left.</summary>
+    /// <summary>
+    /// Generates a certificate and key, unless the existing ones cover the URLs' hosts and are valid for over a month.
+    /// </summary>
     /// <param name="port">"client" or "peer".</param>
     public static TlsFiles Provide(
         TlsFiles files, string dataPath, string port, IEnumerable<Uri> urls, TimeProvider time)

@@ -2,10 +2,12 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Server;
 
-/// <summary>The credentials of both ports of a node, for as long as it runs.</summary>
+/// <summary>Holds the TLS credentials of a node's client port and peer port while the node runs.</summary>
 internal sealed class ServerTls : IDisposable
 {
-    /// <exception cref="ArgumentException">A file is missing or wrong; the message names flag and file.</exception>
+    /// <exception cref="ArgumentException">
+    /// A file is missing or invalid; the message names the flag and the file.
+    /// </exception>
     public ServerTls(ServerOptions options, ILogger logger, TimeProvider time)
     {
         var clients = SelfSignedCertificate.Provide(

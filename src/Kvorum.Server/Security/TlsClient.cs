@@ -28,7 +28,7 @@ public static class TlsClient
         {
             var check = new CertificateCheck(credentials, isOfClient: false) { IsOfClientUrl = true };
 
-            // Returning false would lose the reason.
+            // Throw instead of returning false, so that the caller's exception carries the reason.
             return check.Validate(sender, certificate, chain, errors) ? true
                 : credentials.Files.TrustedCaPath is null && CertificateTrust.HasUnknownIssuer(certificate, chain)
                 ? throw new UntrustedIssuerException(check.Reason)
@@ -39,7 +39,9 @@ public static class TlsClient
     /// <summary>
     /// Performs the TLS handshake if the URL's scheme requires it; otherwise returns the transport unchanged.
     /// </summary>
-    /// <param name="transport">Closed with the returned stream, or on failure.</param>
+    /// <param name="transport">
+    /// The underlying stream. It is closed with the returned stream, or if the handshake fails.
+    /// </param>
     /// <exception cref="IOException">Either side rejected the other, or the server does not use TLS.</exception>
     internal static async Task<Stream> SecureAsync(
         Stream transport, Uri url, LiveCredentials credentials, CancellationToken cancel)

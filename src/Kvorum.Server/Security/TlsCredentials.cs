@@ -29,7 +29,7 @@ internal sealed record PemTexts(
     PemFile? Certificate, PemFile? Key, PemFile? TrustedCa, PemFile? ClientCertificate, PemFile? ClientKey,
     RevocationList? Revocations)
 {
-    /// <exception cref="ArgumentException">A file cannot be read; the message names flag and file.</exception>
+    /// <exception cref="ArgumentException">A file cannot be read; the message names the flag and the file.</exception>
     public static PemTexts Read(TlsFiles files, TlsFlags flags) => Parts(files, flags)
         .Aggregate(new PemTexts(null, null, null, null, null, null), (texts, read) => read(texts));
 

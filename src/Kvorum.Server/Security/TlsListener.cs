@@ -14,7 +14,7 @@ namespace Kvorum.Server;
 /// <param name="Who">Who connects, for the log: "client" or "peer".</param>
 /// <param name="Protocols">The ALPN protocols, in order of preference; empty to skip ALPN.</param>
 /// <param name="HandshakesMax">The maximum number of unfinished handshakes. Further connections are closed.</param>
-/// <param name="Timeout">From accepting a connection to the end of its handshake.</param>
+/// <param name="Timeout">The time allowed from accepting a connection to the end of its handshake.</param>
 internal sealed record TlsPort(
     string Who, IReadOnlyList<SslApplicationProtocol> Protocols, int HandshakesMax, TimeSpan Timeout)
 {
@@ -62,7 +62,7 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
         connection.Features.Set<ITlsApplicationProtocolFeature>(
             new Negotiated(tls.NegotiatedApplicationProtocol.Protocol));
 
-        // A peer's certificate names no user, whatever its common name.
+        // Only on the client port does a certificate identify a user. A peer's common name is never a user name.
         if (port == TlsPort.Clients && credentials.DemandsCertificate
             && tls.RemoteCertificate is X509Certificate2 verified)
         {

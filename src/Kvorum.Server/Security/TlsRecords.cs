@@ -3,19 +3,22 @@ using System.Buffers;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Finds where the complete TLS records of a connection's input end. <see cref="System.Net.Security.SslStream"/> keeps
-/// 32 KiB while it has part of a record, so that part stays in the socket's buffers, which the budget counts.
+/// Finds where the complete TLS records in a connection's input end, so that only those are passed to
+/// <see cref="System.Net.Security.SslStream"/>. That class holds a 32 KiB buffer while it has a partial record, so a
+/// partial record is left in the socket's buffers, which the memory budget counts.
 /// </summary>
 internal sealed class TlsRecords
 {
-    // RFC 5246 §6.2: the type, the version, and the length of what follows.
+    // A record's header holds its type, the protocol version and the content's length (RFC 5246 §6.2).
     private const int HeaderBytes = 5;
     private const byte FirstType = 20, LastType = 23;
     private const int ContentBytesMax = (16 << 10) + 2048;
 
     private long _completeBytes;
 
-    /// <summary>The bytes at the start that belong to complete records; all of them, if the input is not TLS.</summary>
+    /// <summary>
+    /// Returns how many leading bytes belong to complete records. Input that is not TLS counts in full.
+    /// </summary>
     /// <param name="input">Everything that has been received and not yet taken.</param>
     public long CompleteBytesOf(in ReadOnlySequence<byte> input)
     {

@@ -15,7 +15,7 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
     private bool _hasTurn;
     private long _examinedBytes;
 
-    /// <summary>If set, a read waits for a complete record.</summary>
+    /// <summary>If set, reads return only the bytes of complete TLS records, and wait until there is one.</summary>
     public TlsRecords? Records { get; init; }
 
     /// <summary>Whether any data has been received.</summary>
@@ -55,7 +55,8 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
             received.Slice(0, count).CopyTo(buffer.Span);
             Records?.Take(count);
 
-            // Examining less than before could carry the pipe past its limit without pausing the socket.
+            // Never report fewer examined bytes than before. Otherwise the pipe could exceed its limit without pausing
+            // the socket.
             _examinedBytes = (ready == 0 ? received.Length : Math.Max(count, _examinedBytes)) - count;
             transport.Input.AdvanceTo(received.GetPosition(count), received.GetPosition(count + _examinedBytes));
             if (read.IsCanceled)
@@ -70,8 +71,8 @@ internal class TransportStream(IDuplexPipe transport, SemaphoreSlim? turns) : St
 
             if (_isInHandshake && turns is not null)
             {
-                // The handshake computes for about a millisecond, so leave the I/O thread, which serves other
-                // connections.
+                // Yield to the thread pool, because a handshake step takes about a millisecond of CPU, and the I/O
+                // thread serves other connections.
                 await turns.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 _hasTurn = true;
             }

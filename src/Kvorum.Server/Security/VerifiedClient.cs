@@ -11,7 +11,8 @@ internal sealed class VerifiedClient(X509Certificate2 certificate)
     private const string CommonNameOid = "2.5.4.3";
 
     /// <summary>
-    /// The subject's last common name, as in Go. GetNameInfo would fall back on other fields if it is missing.
+    /// The subject's last common name, which is the one that Go uses; null if there is none. GetNameInfo is avoided
+    /// because it would fall back on other fields.
     /// </summary>
     public string? CommonName { get; } = certificate.SubjectName.EnumerateRelativeDistinguishedNames(reversed: true)
         .FirstOrDefault(name => !name.HasMultipleElements && name.GetSingleElementType().Value == CommonNameOid)

@@ -32,13 +32,17 @@ internal sealed class ArchiveKey(byte[] secret)
         }
     }
 
-    /// <summary>Each file has its own key, derived from its header and the random salt in it.</summary>
+    /// <summary>
+    /// Creates the cipher for one file. Its key is derived from the secret and the file's header, which contains a
+    /// random salt.
+    /// </summary>
     public AesGcm CipherFor(ReadOnlySpan<byte> header) =>
         new(HKDF.Expand(HashAlgorithmName.SHA256, secret, KeyBytes, header.ToArray()), TagBytes);
 
     private static byte[] Parse(byte[] content)
     {
-        // Random bytes are almost never valid UTF-8, so 32 bytes of text are a password or half a key.
+        // Accept 32 raw bytes only if they are not valid UTF-8, which random bytes almost never are. 32 bytes of text
+        // are probably a password or half of a hexadecimal key.
         if (content.Length == KeyBytes && !System.Text.Unicode.Utf8.IsValid(SavedText.ToUtf8(content).Span))
         {
             return content;

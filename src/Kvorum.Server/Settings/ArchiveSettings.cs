@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>Where an archive's files are kept. Names use '/'. Methods block and are thread-safe.</summary>
+/// <summary>
+/// The storage for an archive's files. Names use '/' as the separator. Methods block and are thread-safe.
+/// </summary>
 /// <remarks>Every failure is an <see cref="IOException"/> whose message names the cause and holds no secret.</remarks>
 internal interface IArchiveStore : IDisposable
 {
@@ -16,7 +18,7 @@ internal interface IArchiveStore : IDisposable
     Stream Open(string name, CancellationToken cancel);
 
     /// <summary>Stores a file atomically and durably.</summary>
-    /// <param name="content">Seekable; it stays open.</param>
+    /// <param name="content">A seekable stream, which is left open.</param>
     void Put(string name, Stream content, CancellationToken cancel);
 
     /// <summary>Deletes a file. A missing file is not an error.</summary>
@@ -37,11 +39,14 @@ internal sealed class DeleteRefusedException(string message) : IOException(messa
 /// <param name="Location">A full path, or an s3:// URL.</param>
 internal sealed record ArchiveSettings(string Location, ArchiveKey? Key, TimeSpan Retention, TimeSpan FullInterval)
 {
-    /// <summary>How long compacted log entries stay on disk, for this leader or the next to archive.</summary>
+    /// <summary>
+    /// How long compacted Raft log entries stay on disk, so that the current or the next leader can still archive them.
+    /// </summary>
     public static readonly TimeSpan LogCutDelay = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The longest time between two files of a running cluster. Followers and other clusters rely on it.
+    /// The longest time between two archive files of a running cluster. Followers and other clusters rely on it to tell
+    /// that the archive is being written.
     /// </summary>
     public static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(5);
 

@@ -4,7 +4,8 @@ namespace Kvorum.Server;
 public sealed record AuthOptions
 {
     /// <summary>
-    /// <c>simple</c> (default), or <c>jwt,sign-method=RS256,priv-key=FILE[,pub-key=FILE][,ttl=5m]</c>.
+    /// The kind of token: <c>simple</c> (default), or
+    /// <c>jwt,sign-method=RS256,priv-key=FILE[,pub-key=FILE][,ttl=5m]</c>.
     /// </summary>
     public string Token { get; init; } = "simple";
 
@@ -21,12 +22,15 @@ public sealed record AuthOptions
     public bool AuditsWrites { get; init; }
 
     /// <summary>
-    /// Refuses all clients while authentication is off. Only the holder of a recovery token, who can write to the
-    /// data directory, can enable it through this node.
+    /// Refuses all clients while authentication is off. Authentication can then be enabled through this node only with
+    /// a recovery token, which requires write access to the data directory.
     /// </summary>
     public bool IsRequired { get; init; }
 
-    /// <summary>Like <see cref="IsRequired"/>, but only until this process has seen authentication enabled.</summary>
+    /// <summary>
+    /// Refuses all clients while authentication is off, as <see cref="IsRequired"/> does, but only until this process
+    /// has first seen authentication enabled.
+    /// </summary>
     public bool IsAwaited { get; init; }
 
     /// <summary>A user with the root role, for joining a cluster that has authentication on. Default root.</summary>
@@ -38,7 +42,7 @@ public sealed record AuthOptions
     /// <summary>The password with which 'serve' creates root and enables authentication.</summary>
     internal string? RootPassword { get; init; }
 
-    /// <summary>Omits the settings, which include a password.</summary>
+    /// <summary>Returns only the type's name, because the settings include a password.</summary>
     public override string ToString() => nameof(AuthOptions);
 
     /// <exception cref="ArgumentException">A setting is invalid.</exception>

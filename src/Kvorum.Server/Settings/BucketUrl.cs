@@ -2,11 +2,16 @@ using System.Text.RegularExpressions;
 
 namespace Kvorum.Server;
 
-/// <summary>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME. It never holds credentials, so it may be shown.</summary>
+/// <summary>
+/// A parsed URL of the form s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME. It never holds credentials, so it is safe
+/// to display.
+/// </summary>
 /// <param name="Prefix">Empty, or ending in '/'.</param>
 internal sealed partial record BucketUrl(string Bucket, string Prefix, string? Endpoint, string? Region)
 {
-    /// <exception cref="ArgumentException">It is malformed; the message does not repeat it.</exception>
+    /// <exception cref="ArgumentException">
+    /// The URL is malformed. The message does not quote it, because it may contain credentials.
+    /// </exception>
     public static BucketUrl Parse(string text)
     {
         text = UserInputText.Clean(text)["s3://".Length..];
@@ -40,7 +45,8 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
     }
 
     /// <summary>
-    /// Rejects likely typos. Only nodes call this, so that commands can still read an archive written under such a URL.
+    /// Rejects likely typos. Only a node's settings are checked this way, so that command-line tools can still read an
+    /// archive that was written under such a URL.
     /// </summary>
     /// <exception cref="ArgumentException">A part of the URL was probably meant as something else.</exception>
     public void RefuseMistakes()

@@ -9,7 +9,7 @@ internal sealed record ClientPortOptions
     /// <summary>URLs that serve metrics and health checks only, and so may be plaintext anywhere.</summary>
     public IReadOnlyList<Uri> MetricsUrls { get; init; } = [];
 
-    /// <summary>The hosts that plaintext HTTP requests may name; * for any.</summary>
+    /// <summary>The values allowed in the Host header of plaintext HTTP requests; * allows any.</summary>
     public IReadOnlyList<string> AllowedHosts { get; init; } = ["*"];
 
     /// <summary>
@@ -20,7 +20,7 @@ internal sealed record ClientPortOptions
     /// <summary>The maximum HTTP/2 streams per connection, capped by the memory budget; 0 for that cap.</summary>
     public long StreamsMax { get; init; }
 
-    /// <summary>Silence before an HTTP/2 ping. Null: the default; zero: no pings.</summary>
+    /// <summary>The idle time before an HTTP/2 ping. Null selects the default, and zero disables pings.</summary>
     public TimeSpan? PingDelay { get; init; }
 
     /// <summary>How long the response to a ping may take. Null: the default; zero: no pings.</summary>

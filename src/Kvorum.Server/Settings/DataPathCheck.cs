@@ -10,7 +10,8 @@ internal static class DataPathCheck
     public const string EtcdRestoreFileName = "etcd-restore";
 
     /// <summary>
-    /// Whether the node was converted from the etcd restore in member/, which has been outdated since.
+    /// Whether the node's data was converted from an etcd restore in member/. The files in member/ are not updated
+    /// after that.
     /// </summary>
     public static bool IsConverted(string path) => File.Exists(Path.Combine(path, EtcdRestoreFileName));
 
@@ -44,7 +45,7 @@ internal static class DataPathCheck
             return null;
         }
 
-        // Only etcd's user may read member/, so rely on the directory's name.
+        // Recognize etcd's member/ by its name alone, because only etcd's user may be able to read its contents.
         var member = Path.Combine(path, "member");
         if (Directory.Exists(member) && !HoldsNode(member))
         {

@@ -8,18 +8,22 @@ internal static class GrpcLimits
     /// </summary>
     public const int StreamsPerConnectionMax = 100_000;
 
-    /// <summary>The largest reflection request, in bytes; its response repeats it.</summary>
+    /// <summary>
+    /// The maximum size of a reflection request in bytes. It is small because the response echoes the request.
+    /// </summary>
     public const int ReflectionBytesMax = 1024;
 
     /// <summary>How long the node delays rejecting a watch from etcd's Go client when memory is short.</summary>
     public static readonly TimeSpan RefusedWatchPause = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The maximum number of such delayed rejections, which hold about 11 KiB each. Further watches are rejected at
-    /// once.
+    /// The maximum number of watches whose rejection is being delayed (<see cref="RefusedWatchPause"/>). Each holds
+    /// about 11 KiB. Further watches are rejected at once.
     /// </summary>
     public const int PausedWatchesMax = 256;
 
-    /// <summary>The longest timeout that the node enforces on a stream; a longer one is left to the caller.</summary>
+    /// <summary>
+    /// The longest client timeout that the node enforces on a stream. The client must enforce a longer one itself.
+    /// </summary>
     public static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(1);
 }

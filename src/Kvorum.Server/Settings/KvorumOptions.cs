@@ -75,7 +75,8 @@ public sealed class KvorumOptions
     public TimeSpan ElectionTimeout { get; set; } = Defaults.ElectionTimeout;
 
     /// <summary>
-    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// This node's leader priority, from 0 to 100. The healthy voter with the highest priority leads, and a voter with
+    /// 0 leads only if no other can. Default: 1.
     /// </summary>
     public int LeaderPriority { get; set; } = Defaults.LeaderPriority;
 
@@ -83,8 +84,9 @@ public sealed class KvorumOptions
     public bool MovesLeaderForLatency { get; set; } = Defaults.MovesLeaderForLatency;
 
     /// <summary>
-    /// How long a network request, or a text or JSON call, may wait for a leader or a quorum; at most 5 min. Default:
-    /// 5 s. The methods of <see cref="Node.IKvorum"/> take their own timeout.
+    /// How long a network request, or an in-process call that reads or writes text or JSON values, may wait for a
+    /// leader or a quorum; at most 5 min. Default: 5 s. The methods of <see cref="Node.IKvorum"/> take their own
+    /// timeout.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
 

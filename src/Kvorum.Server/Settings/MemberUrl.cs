@@ -1,6 +1,8 @@
 namespace Kvorum.Server;
 
-/// <summary>The two text forms of a member's URL, which differ for ports 80 and 443.</summary>
+/// <summary>
+/// Compares and formats members' URLs. The two text forms differ only for the default ports 80 and 443.
+/// </summary>
 internal static class MemberUrl
 {
     public static Uri OwnPeerUrl(ServerOptions options) =>

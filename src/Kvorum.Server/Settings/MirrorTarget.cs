@@ -23,7 +23,7 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
     /// <summary>The prefix for all keys; empty if the mirror owns the whole database.</summary>
     public string Prefix { get; init; } = "";
 
-    /// <summary>Lists of strings are kept as Redis lists.</summary>
+    /// <summary>Whether values that are lists of strings are mirrored as Redis lists.</summary>
     public bool HasLists { get; init; }
 
     /// <summary>Whether the mirror may delete existing keys that it did not write.</summary>
@@ -31,12 +31,12 @@ internal sealed record MirrorTarget(string Host, int Port, int Database)
 
     public bool UsesTls { get; init; }
 
-    /// <summary>Null for the system's certificate authorities.</summary>
+    /// <summary>The file of trusted CAs; null for the system's.</summary>
     public string? TrustedCaPath { get; init; }
 
     public string? CertificatePath { get; init; }
 
-    /// <summary>Null if the certificate's file also holds the key.</summary>
+    /// <summary>The client certificate's private key; null if the certificate's file also holds the key.</summary>
     public string? KeyPath { get; init; }
 
     /// <summary>Reads the certificate files; null without TLS.</summary>

@@ -7,7 +7,7 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class OptionCheck
 {
-    /// <summary>Stands for every origin.</summary>
+    /// <summary>The wildcard that allows every CORS origin.</summary>
     public const string AnyOrigin = "*";
 
     /// <summary>Cleans the paths in the options, validates the options, and returns them.</summary>
@@ -89,8 +89,8 @@ internal static class OptionCheck
         Require(files.TrustedCaPath is not null || !files.DemandsCertificate, flags.Demand,
             $"--{flags.TrustedCa} as well, to specify the certificate authority", "none");
 
-        // These checks need a CA file. Without one, no client certificate is requested, so only outgoing connections
-        // would be checked.
+        // Restrictions on certificates require a CA file. Without one, the port requests no client certificate, so the
+        // restrictions would apply only to outgoing connections.
         var check = files.AllowedCommonName is not null ? flags.AllowedCommonName
             : files.AllowedHostnames.Count > 0 ? flags.AllowedHostname
             : files.RevocationsPath is not null ? flags.Revocations

@@ -17,7 +17,9 @@ internal static class PeerLimits
 
     public const int InitialBufferBytes = 64 * 1024;
 
-    /// <summary>The maximum size of a text block, which holds advertised client URLs or a reason.</summary>
+    /// <summary>
+    /// The maximum size of a handshake's text block, which holds client URLs or the reason for a refusal.
+    /// </summary>
     public const int TextBytesMax = 2048;
 
     public const int FrameBytesMax = PeerGate.LargeFrameBytesMax;
@@ -47,7 +49,9 @@ internal static class PeerLimits
 
     public static readonly TimeSpan BackOffMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a peer has to dial back before it is first offered a reverse connection.</summary>
+    /// <summary>
+    /// How long a node waits for a peer to dial back before it opens a reverse connection, on which that peer can send.
+    /// </summary>
     public static readonly TimeSpan ReversePauseMin = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The same failure of the same peer is logged again after this long.</summary>

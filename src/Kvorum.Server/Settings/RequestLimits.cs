@@ -6,8 +6,8 @@ namespace Kvorum.Server;
 internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
 {
     /// <summary>
-    /// A request may use at most this fraction of the memory, because its copies must fit in queues that each get only
-    /// a share.
+    /// A request may be at most 1/MemoryDivisor of the process's memory, because its copies must fit in several queues,
+    /// each of which gets only a share of that memory.
     /// </summary>
     private const int MemoryDivisor = 24;
 
@@ -33,7 +33,9 @@ internal sealed record RequestLimits(int RequestBytes, int TxnOperations)
     /// </summary>
     public int Fields => 16 * Commands.TxnOperationsTotal;
 
-    /// <summary>Reduces the options to what the formats and this process's memory allow.</summary>
+    /// <summary>
+    /// Returns the configured limits, capped at what the storage formats and this process's memory allow.
+    /// </summary>
     public static RequestLimits Of(ServerOptions options) =>
         Of(options, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
 

@@ -2,7 +2,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Limits of the HTTP interface; those of bodies are <see cref="RequestLimits"/>.</summary>
+/// <summary>The limits of the HTTP API. The limits on request bodies are in <see cref="RequestLimits"/>.</summary>
 internal static class RestLimits
 {
     /// <summary>
@@ -11,13 +11,13 @@ internal static class RestLimits
     /// </summary>
     public const int RequestLineBytesMax = 3 * KvLimits.KeyBytesMax + 4096;
 
-    /// <summary>The most items on a page of keys.</summary>
+    /// <summary>The maximum number of items on a page of keys.</summary>
     public const int PageItemsMax = 10_000;
 
     /// <summary>The maximum length of the delimiter parameter, in bytes.</summary>
     public const int DelimiterBytesMax = 16;
 
-    /// <summary>A folder's keys are counted up to this many.</summary>
+    /// <summary>A listing stops counting a folder's keys at this number.</summary>
     public const int FolderKeysMax = 1000;
 
     /// <summary>The default number of items on a page.</summary>
@@ -29,10 +29,10 @@ internal static class RestLimits
     /// <summary>The longest idempotency key, in characters.</summary>
     public const int IdempotencyKeyMax = 255;
 
-    /// <summary>The most rows one read inside a transaction returns.</summary>
+    /// <summary>The maximum number of rows that one read inside a transaction returns.</summary>
     public const int TxnReadRowsMax = 1000;
 
-    /// <summary>The most client URLs of a member.</summary>
+    /// <summary>The maximum number of client URLs per member.</summary>
     public const int MemberUrlsMax = 16;
 
     /// <summary>The longest URL of a member, in characters.</summary>

@@ -9,7 +9,8 @@ internal enum ScalarKind
 }
 
 /// <summary>
-/// A number or switch of <see cref="ServerOptions"/>: its flag, help and range. Its default is the property's.
+/// Describes a numeric or boolean setting of <see cref="ServerOptions"/>: its flag, help text and range. The default is
+/// the property's initial value.
 /// </summary>
 /// <param name="Name">The flag without dashes.</param>
 /// <param name="Min">The lowest value; a duration's range is in milliseconds.</param>

@@ -9,14 +9,17 @@ namespace Kvorum.Server;
 /// </summary>
 internal static class ServerIdentity
 {
-    /// <summary>The first 8 bytes of SHA-256 over token, a zero byte and name; never 0.</summary>
+    /// <summary>Returns the first 8 bytes of the SHA-256 of the token, a zero byte and the name; never 0.</summary>
     public static ulong NodeId(string token, string name) => FirstBytes($"{token}\0{name}");
 
     /// <summary>
     /// The first 8 bytes of SHA-256 over the token and every "name=peer URL", sorted by name: two clusters differ when
     /// any of these differs. Never 0.
     /// </summary>
-    /// <param name="snapshot">The hash of the file that the cluster began with; null when it began empty.</param>
+    /// <param name="snapshot">
+    /// Identifies the data from which a restored or forced cluster started, and is hashed too; null for a cluster that
+    /// started empty.
+    /// </param>
     public static ulong ClusterId(string token, IEnumerable<ClusterMember> members, string? snapshot = null)
     {
         var text = new StringBuilder(token);

@@ -21,7 +21,9 @@ internal static class ServerLimits
 
     public static readonly TimeSpan RequestHeadersTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Bytes read from a client's socket ahead of the web server; the kernel buffers the rest.</summary>
+    /// <summary>
+    /// The maximum bytes read from a client's socket before the web server consumes them. The kernel buffers the rest.
+    /// </summary>
     public const int SocketBufferBytes = 16 * 1024;
 
     /// <summary>A large response is encoded and handed to the web server in slices of this many bytes.</summary>
@@ -36,8 +38,8 @@ internal static class ServerLimits
     public static readonly TimeSpan SenderGrace = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How far a client that reads a response may fall behind the minimum transfer rate. It is longer, because the
-    /// reader may be busy.
+    /// How far a client that reads a response may fall behind the minimum transfer rate. It is longer than
+    /// <see cref="SenderGrace"/>, because the reader may be busy.
     /// </summary>
     public static readonly TimeSpan ReaderGrace = TimeSpan.FromSeconds(30);
 

@@ -71,7 +71,8 @@ public sealed record ServerOptions
     public TimeSpan SlowSyncMax { get; init; } = NodeDefaults.SlowSyncMax;
 
     /// <summary>
-    /// 0 to 100: the healthy voter with the highest priority leads, one with 0 only if no other can. Default 1.
+    /// This node's leader priority, from 0 to 100. The healthy voter with the highest priority leads, and a voter with
+    /// 0 leads only if no other can. Default: 1.
     /// </summary>
     public int LeaderPriority { get; init; } = NodeDefaults.LeaderPriority;
 
@@ -92,8 +93,8 @@ public sealed record ServerOptions
     public long? EngineBytesMax { get; init; }
 
     /// <summary>
-    /// The leader compacts history older than this, hourly or once per this period if that is shorter. Default: not
-    /// set.
+    /// The leader compacts history that is older than this. It does so every hour, or at this interval if that is
+    /// shorter. Default: not set.
     /// </summary>
     public TimeSpan? HistoryAge { get; init; }
 
@@ -169,7 +170,9 @@ public sealed record ServerOptions
     /// <summary>Joins the cluster that runs at the URLs of <see cref="InitialCluster"/>, if there is one.</summary>
     internal bool JoinsAutomatically { get; init; }
 
-    /// <summary>Log entries after which a Raft snapshot is taken. Null: only bytes count.</summary>
+    /// <summary>
+    /// The number of log entries after which a Raft snapshot is taken; null to go only by the log's size.
+    /// </summary>
     internal long? SnapshotEntries { get; init; }
 
     internal ClientPortOptions ClientPort { get; init; } = new();
@@ -235,7 +238,7 @@ public sealed record ServerOptions
         InitialCluster = [],
     };
 
-    /// <summary>Adds the settings that the node takes unchanged.</summary>
+    /// <summary>Returns the node's options with the settings that are copied unchanged from these.</summary>
     internal NodeOptions CopyTo(NodeOptions node) => node with
     {
         SnapshotLogBytes = SnapshotLogBytes,

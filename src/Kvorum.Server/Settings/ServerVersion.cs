@@ -5,7 +5,9 @@ namespace Kvorum.Server;
 /// <summary>The version this server reports.</summary>
 internal static class ServerVersion
 {
-    /// <summary>"1.2.0" for a release, and "1.2.0-dev" for every build that leads up to it.</summary>
+    /// <summary>
+    /// The version, such as "1.2.0" for a release, or "1.2.0-dev" for any development build before it.
+    /// </summary>
     public static string Text { get; } = Shorten(
         typeof(ServerVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?
             .InformationalVersion ?? "0.0.0-dev");

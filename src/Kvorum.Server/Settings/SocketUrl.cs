@@ -27,7 +27,7 @@ internal static class SocketUrl
                     $"unix:///PATH or unix://name:NUMBER, with a plain path of at most {PathBytesMax} bytes");
     }
 
-    /// <summary>An unconnected socket for the URL, and where to connect it.</summary>
+    /// <summary>Returns an unconnected socket for the URL, and the endpoint to connect it to.</summary>
     public static (Socket Socket, EndPoint Address) ForDialing(Uri url) => IsUnix(url)
         ? (new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified),
             new UnixDomainSocketEndPoint(PathOf(url)))

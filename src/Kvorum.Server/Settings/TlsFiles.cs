@@ -30,7 +30,7 @@ public sealed record TlsFiles
     /// <summary>The other end's certificate must be valid for one of these hosts. Empty: any.</summary>
     internal IReadOnlyList<string> AllowedHostnames { get; init; } = [];
 
-    /// <summary>A certificate revocation list.</summary>
+    /// <summary>The file of certificate revocation lists; null for none.</summary>
     internal string? RevocationsPath { get; init; }
 
     /// <summary>The certificate for outgoing connections; null to use <see cref="CertificatePath"/>.</summary>
@@ -39,7 +39,8 @@ public sealed record TlsFiles
     internal string? ClientKeyPath { get; init; }
 
     /// <summary>
-    /// Without <see cref="CertificatePath"/>, a certificate is generated, and those of other members are not verified.
+    /// Whether to generate a self-signed certificate if <see cref="CertificatePath"/> is not set. Other members'
+    /// certificates are then not verified, unless a CA file is set.
     /// </summary>
     internal bool IsSelfSigned { get; init; }
 
@@ -49,6 +50,6 @@ public sealed record TlsFiles
     internal SslProtocols Versions { get; init; } = SslProtocols.Tls12 | SslProtocols.Tls13;
 #pragma warning restore CA5398
 
-    /// <summary>The suites of TLS 1.2. Empty: the system's.</summary>
+    /// <summary>The cipher suites allowed for TLS 1.2; empty for the system's default.</summary>
     internal IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; } = [];
 }

@@ -2,7 +2,10 @@ using Kvorum.Server.Mirror;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>The status field that lists ways around authentication. It is absent while authentication is off.</summary>
+/// <summary>
+/// Builds the status field that warns of ways to bypass or weaken authentication. The field is absent while
+/// authentication is off.
+/// </summary>
 internal static class AuthWarnings
 {
     public static string[]? Of(ServerContext context, StatusSources sources)

@@ -10,7 +10,7 @@ namespace Kvorum.Server.Rest;
 /// <summary>Serves the node's status: <c>GET /</c> as JSON, and <c>GET /admin/status</c> as text.</summary>
 internal sealed class StatusRoutes(ServerContext context, StatusSources sources, Func<SelfReport> selfCheck)
 {
-    /// <param name="page">Responds to a browser that asks for the root.</param>
+    /// <param name="page">Serves the HTML page when a browser requests <c>/</c>.</param>
     public RestRoute[] Routes(RequestDelegate page) =>
     [
         new(Verbs.Read, "/", Access.Status, (http, target) => GetRootAsync(http, target, page))
@@ -24,8 +24,8 @@ internal sealed class StatusRoutes(ServerContext context, StatusSources sources,
     public static string NameOf(AlarmKind alarm) => alarm is AlarmKind.Corrupt ? "CORRUPT" : "NOSPACE";
 
     /// <summary>
-    /// Returns the awaited voters that are not connected. A connected voter can still be awaited, if it reported
-    /// knowing this node with another data directory.
+    /// Returns the disconnected voters that a node with a new data directory must hear from before it may vote. A
+    /// connected voter can also be awaited, if it has reported that it knew this node with another data directory.
     /// </summary>
     public static ulong[] AbsentAwaitedVoters(NodeStatus status) =>
     [

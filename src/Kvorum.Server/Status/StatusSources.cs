@@ -33,7 +33,9 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     /// <summary>Returns null on a node without an archive.</summary>
     public Func<ArchiveStatus?> Archive { get; init; } = () => null;
 
-    /// <summary>Findings about nodes that run in another cluster.</summary>
+    /// <summary>
+    /// Returns the findings of a split cluster: nodes that belong with this one, but run in another cluster.
+    /// </summary>
     public Func<IReadOnlyList<Doctor.Finding>> Splits { get; init; } = () => [];
 
     public Func<Node.LogMarks> Marks { get; init; } = () => new();

@@ -3,7 +3,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server;
 
-/// <summary>The span of a call to an embedded node, by OpenTelemetry's database conventions.</summary>
+/// <summary>Creates the span of a call to an embedded node, following OpenTelemetry's database conventions.</summary>
 internal static class LocalSpans
 {
     /// <param name="arguments">Passed explicitly, because a closure would be allocated even with tracing off.</param>

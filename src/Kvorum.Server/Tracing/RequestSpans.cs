@@ -6,10 +6,15 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server;
 
-/// <summary>The span of a network request, by OpenTelemetry's conventions for gRPC and HTTP servers.</summary>
+/// <summary>
+/// Creates the span of a network request, following OpenTelemetry's conventions for gRPC and HTTP servers.
+/// </summary>
 internal static class RequestSpans
 {
-    /// <summary>DEADLINE_EXCEEDED and so on, by number. gRPC writes CANCELLED with two Ls.</summary>
+    /// <summary>
+    /// gRPC's names of the status codes, such as DEADLINE_EXCEEDED, indexed by number. gRPC spells CANCELLED with two
+    /// Ls, unlike the enum.
+    /// </summary>
     private static readonly string[] CodeNames =
     [
         .. Enum.GetValues<GrpcStatusCode>().Select(code => code is GrpcStatusCode.Canceled
@@ -21,7 +26,9 @@ internal static class RequestSpans
     public static Activity? StartGrpc(HttpContext http, string method, string node) => Start(
         http, method, [new("rpc.system.name", "grpc"), new("rpc.method", method), new("kvorum.node", node)]);
 
-    /// <param name="route">A template. The conventions' url.path is left out, because it holds the key.</param>
+    /// <param name="route">
+    /// The route's template. The conventional url.path attribute is omitted, because the path contains the key.
+    /// </param>
     public static Activity? StartHttp(HttpContext http, string route, string node)
     {
         var method = http.Request.Method;
@@ -40,7 +47,7 @@ internal static class RequestSpans
         if (code is GrpcStatusCode.Unknown or GrpcStatusCode.DeadlineExceeded or GrpcStatusCode.Unimplemented
             or GrpcStatusCode.Internal or GrpcStatusCode.Unavailable or GrpcStatusCode.DataLoss)
         {
-            span.Fail(CodeNames[(int)code]); // The other codes are the caller's errors.
+            span.Fail(CodeNames[(int)code]); // Only these codes are server errors. The others are the client's.
         }
 
         span.Stop();

@@ -19,14 +19,14 @@ internal static class Spans
     public static bool IsOn => Source.HasListeners();
 
     /// <summary>
-    /// Starts a span below the current one, else below <paramref name="remote"/>, else as a new trace. Call it from an
-    /// async method, whose end restores <see cref="Activity.Current"/>.
+    /// Starts a span whose parent is the current span, or else <paramref name="remote"/>. Without either, it starts a
+    /// new trace. Call it from an async method, so that <see cref="Activity.Current"/> is restored when that returns.
     /// </summary>
     public static Activity? Start(
         string name, ActivityKind kind, ActivityContext remote, params KeyValuePair<string, object?>[] tags)
     {
-        // ASP.NET Core creates this activity for its log even if nobody traces it. As a parent it would be missing from
-        // the trace, or would switch sampling off.
+        // Ignore the activity that ASP.NET Core creates for logging even when it is not traced. As a parent it would be
+        // missing from the trace, or would switch sampling off.
         if (Activity.Current is { OperationName: HostRequest, Source.Name: "" } untraced)
         {
             remote = remote == default ? ParseContext(untraced.ParentId, untraced.TraceStateString) : remote;

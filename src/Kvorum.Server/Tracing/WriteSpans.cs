@@ -5,8 +5,8 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The stages of one write, as children of the current span. They are created afterwards from the node's timestamps, so
-/// that no listener runs on a replica's thread.
+/// Creates a span for each stage of one write, as children of the current span. The spans are created afterwards from
+/// the node's timestamps, so that no tracing listener runs on a replica's thread.
 /// </summary>
 internal sealed class WriteSpans(ProposalTimeline? shared)
 {
@@ -17,7 +17,7 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
     private readonly ProposalTimeline _timeline = shared ?? new(Time);
 
     /// <summary>Proposes a command, with spans if it belongs to a request that this node is recording.</summary>
-    /// <param name="timeline">Filled in with or without spans.</param>
+    /// <param name="timeline">Receives the write's timestamps, whether or not spans are created.</param>
     public static Task<CommandResult> ProposeAsync(
         IKvorum node, Command command, TimeSpan timeout, CancellationToken cancel, ProposalTimeline? timeline = null) =>
         node is not KvorumNode own ? node.ProposeAsync(command, timeout, cancel)
@@ -88,7 +88,7 @@ internal sealed class WriteSpans(ProposalTimeline? shared)
         }
     }
 
-    /// <returns>Null for a stage that was not completed.</returns>
+    /// <returns>The span of a stage between two timestamps; null if the stage was not completed.</returns>
     private Activity? Start(string name, long from, long to) => from == 0 || to == 0
         ? null
         : Spans.Source.StartActivity(name, ActivityKind.Internal, default(ActivityContext), startTime: TimeOf(from))
