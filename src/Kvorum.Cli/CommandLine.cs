@@ -109,7 +109,8 @@ internal static class CommandLine
         Action<string> report = isJson ? message => JsonFailure.Write(message, []) : Report;
         UseHelpPage(root);
 
-        // Commands handle signals themselves, because a graceful shutdown of serve or up has no fixed time limit.
+        // Turn off System.CommandLine's signal handling, because it limits the time for a graceful shutdown. Commands
+        // such as 'serve' and 'up' handle signals themselves.
         var invocation = new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null };
         try
         {
@@ -190,7 +191,7 @@ internal static class CommandLine
     {
         var help = root.Options.OfType<HelpOption>().Single();
         help.Action = new HelpPage();
-        help.Aliases.Remove("/h"); // These aliases could be keys.
+        help.Aliases.Remove("/h"); // Remove the help aliases /h, /? and -?, because each could be a key.
         help.Aliases.Remove("/?");
         help.Aliases.Remove("-?");
     }

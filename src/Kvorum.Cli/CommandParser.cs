@@ -7,15 +7,17 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli;
 
-/// <summary>Parses a command line, and refuses the unknown options that the library takes for arguments.</summary>
+/// <summary>
+/// Parses a command line, and rejects unknown options that System.CommandLine would accept as arguments.
+/// </summary>
 internal static class CommandParser
 {
-    /// <param name="args">After the translation of etcd's flags.</param>
-    /// <param name="typed">Before it.</param>
-    /// <exception cref="UsageException">The command must not run.</exception>
+    /// <param name="args">The arguments after etcd's flags have been translated.</param>
+    /// <param name="typed">The arguments as the user typed them.</param>
+    /// <exception cref="UsageException">The command line is invalid.</exception>
     public static ParseResult Parse(Command root, string[] args, string[] typed, Action<string> warn)
     {
-        // Values may start with '@' or '-o': no response files, and no value joined to a short option.
+        // Turn off response files and bundled short options, because a value may start with '@' or '-o'.
         var parsing = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
         if (args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal))
         {
@@ -42,7 +44,7 @@ internal static class CommandParser
             }
         }
 
-        // The value may be a secret, so the warning does not repeat it.
+        // Warn about accepted arguments that look like options. Do not quote them, because they may be secrets.
         foreach (var (_, owner) in Words(parsed, typed).Where(word => OptionTypos.IsDoubtful(word.Text)))
         {
             warn($"Warning: a word that begins with '--' is used for {owner?.Name}. {Escape(owner)}");
@@ -51,7 +53,10 @@ internal static class CommandParser
         return parsed;
     }
 
-    /// <summary>'lock a pg_dump -h db' must not print help and succeed without running the program.</summary>
+    /// <summary>
+    /// Whether a help option follows the program that 'lock' is to run, as in 'lock a pg_dump -h db'. That is an error,
+    /// because printing help would exit with 0 without running the program.
+    /// </summary>
     private static bool HelpFollowsLockedProgram(ParseResult parsed)
     {
         var program = parsed.CommandResult.Children.OfType<ArgumentResult>()
@@ -69,7 +74,8 @@ internal static class CommandParser
         var words = Words(parsed, typed).ToList();
         var refused = words.Where(word => check.Refuses(word.Text, RoleOf(command, word.Owner)));
 
-        // An unknown option that was taken for a value displaces the real one.
+        // If there are surplus words, also look for an unknown option that was parsed as an argument. It is the likely
+        // cause, because it took the position of the real argument.
         var displacing = words.Where(word =>
             parsed.UnmatchedTokens.Count > 0 && word.Owner is Argument && check.Refuses(word.Text, ArgumentRole.Name));
         return refused.Concat(displacing).FirstOrDefault() switch
@@ -86,7 +92,9 @@ internal static class CommandParser
         };
     }
 
-    /// <summary>The words that could be unknown options, each with the argument or option that took it.</summary>
+    /// <summary>
+    /// Returns the words that could be unknown options, each with the argument or option that consumed it.
+    /// </summary>
     private static IEnumerable<(string Text, Symbol? Owner)> Words(ParseResult parsed, string[] typed)
     {
         var candidates = parsed.Tokens.TakeWhile(token => token.Type is not TokenType.DoubleDash)
@@ -112,7 +120,8 @@ internal static class CommandParser
         : OptionTypos.RoleOf(command.Name, owner?.Name);
 
     /// <summary>
-    /// The library reads --dry-run=no as --dry-run and the argument 'no'. That suits only --prefix=app/.
+    /// Finds a Boolean option with a non-Boolean value, such as --dry-run=no, which System.CommandLine would read as
+    /// --dry-run and the argument 'no'. --prefix is exempt, because --prefix=app/ then works as intended.
     /// </summary>
     private static string? SwitchWithText(Command command, string[] typed) => typed.TakeWhile(word => word != "--")
         .Select(word => word.Split('=', 2))

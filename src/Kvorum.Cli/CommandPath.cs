@@ -30,7 +30,7 @@ internal static class CommandPath
     {
         List<string> path = [], options = [], help = [];
 
-        // Like the parser, accept the program's own name, as in 'docker run IMAGE kvorum status'.
+        // Skip a leading program name, as System.CommandLine does, so that 'docker run IMAGE kvorum status' works.
         var command = root;
         var at = args is [var first, ..] && Path.GetFileName(first) == root.Name ? 1 : 0;
         for (; at < args.Length && command.Subcommands.Count > 0; at++)
@@ -67,7 +67,8 @@ internal static class CommandPath
             throw UsageErrors.Refusal(command, CommandSuggestion.Missing(command));
         }
 
-        // Help must also work through a shell alias that includes connection options.
+        // Drop the leading options for help, version and completion, so that these also work through a shell alias that
+        // includes connection options.
         return help.Count > 0 || path is ["help" or "version" or "completion"]
             ? [.. path, .. help, .. args[at..]]
             : [.. path, .. options, .. args[at..]];

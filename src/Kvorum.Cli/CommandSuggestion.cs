@@ -4,7 +4,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli;
 
-/// <summary>Says which command a typo, or a command of another tool, probably means.</summary>
+/// <summary>Suggests the command that was probably meant by a typo, or by a command of another tool.</summary>
 internal static class CommandSuggestion
 {
     /// <summary>
@@ -13,7 +13,9 @@ internal static class CommandSuggestion
     private static readonly string[] ForeignGroups =
         ["kv", "key", "endpoint", "cluster", "compose", "operator", "raft", "etcdctl"];
 
-    /// <summary>Verbs that mean the same within a group, in order of preference.</summary>
+    /// <summary>
+    /// Sets of subcommand names with the same meaning. The first one that a command has is suggested.
+    /// </summary>
     private static readonly string[][] Synonyms =
     [
         ["list", "ls"],

@@ -229,7 +229,7 @@ internal static partial class Help
 
     public static IEnumerable<Command> ChildrenOf(Command command) => command.Subcommands.Where(child => !child.Hidden);
 
-    /// <summary>False for a group, which only has subcommands.</summary>
+    /// <summary>Whether a command can run by itself, as opposed to only grouping subcommands.</summary>
     public static bool IsRunnable(Command command) => command.Subcommands.Count == 0 || command.Action is not null;
 
     /// <summary>The examples that use a command; for a group, one for each subcommand.</summary>

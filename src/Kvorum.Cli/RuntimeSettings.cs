@@ -5,8 +5,8 @@ using Kvorum.Commands.Serve;
 namespace Kvorum.Cli;
 
 /// <summary>
-/// Makes GC settings with a 0x prefix, such as DOTNET_GCHeapHardLimit=0xC000000, work under Native AOT. Unlike the
-/// regular runtime, it silently ignores them, so a node would outgrow its memory limit.
+/// Makes GC settings with a 0x prefix, such as DOTNET_GCHeapHardLimit=0xC000000, work under Native AOT. That runtime,
+/// unlike the regular one, silently ignores such values, so a node would exceed its memory limit.
 /// </summary>
 internal static partial class RuntimeSettings
 {

@@ -6,7 +6,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Cli;
 
-/// <summary>Explains a command line that does not parse, by its cause instead of the parser's symptoms.</summary>
+/// <summary>Rewrites System.CommandLine's parse errors into messages that name the user's mistake.</summary>
 internal static class UsageErrors
 {
     public static IEnumerable<string> Of(ParseResult parsed)
@@ -46,7 +46,8 @@ internal static class UsageErrors
             _ => null,
         };
         if (symbol is not null && error.SymbolResult?.Tokens is [.., var token]
-            && error.Message.Contains("\n\t", StringComparison.Ordinal)) // The parser's list of allowed values.
+            // The parser's message has an indented list only if the value is not among the allowed ones.
+            && error.Message.Contains("\n\t", StringComparison.Ordinal))
         {
             var choices = symbol.GetCompletions(CompletionContext.Empty).Select(item => item.Label).ToArray();
             return $"{symbol.Name}: expected {Choices(choices)}, found {UserInputText.Quote(token.Value)}."

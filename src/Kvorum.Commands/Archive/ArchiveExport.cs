@@ -19,7 +19,7 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
 
     public long Time { get; private set; }
 
-    /// <summary>Whether the timeline was chosen automatically from several.</summary>
+    /// <summary>Whether the archive has several timelines and the user did not name one.</summary>
     public bool HasOthers { get; private set; }
 
     /// <summary>The highest revision in any of the archive's timelines, which clients may have seen.</summary>
@@ -64,14 +64,16 @@ internal sealed class ArchiveExport(ReplayEngine scratch) : IDisposable
     }
 
     /// <summary>
-    /// Returns a revision increase that exceeds every timeline by at least half a step. Rounding to whole steps gives
-    /// all nodes the same value, even if the old cluster adds to the archive between their restores.
+    /// Returns the amount to add to the restored revision, so that it exceeds the archive's highest revision by at
+    /// least half of <paramref name="steps"/>. The amount is a multiple of <paramref name="steps"/>, so that all nodes
+    /// get the same value even if the old cluster adds to the archive between their restores.
     /// </summary>
     public long IncreaseIn(long steps) => steps * (((HighestRevision - Revision + (steps / 2)) / steps) + 1);
 
     public void Dispose() => scratch.Dispose();
 
-    /// <exception cref="Server.Archive.ArchiveException">The moment is in the middle of a migration.</exception>
+    /// <summary>Captures the replayed state, and throws if a migration had copied only a part of the keys.</summary>
+    /// <exception cref="Server.Archive.ArchiveException">The state is from the middle of a migration.</exception>
     public static Node.NodeCapture CaptureComplete(ArchiveReplay replay)
     {
         var capture = replay.State.Capture();

@@ -4,7 +4,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>The options of the commands that read an archive without a node's settings.</summary>
+/// <summary>The options for reading a backup archive, in commands that do not take a node's settings.</summary>
 internal sealed class ArchiveOptions
 {
     private readonly Option<string?> _timeline = TimelineOption();

@@ -6,7 +6,8 @@ namespace Kvorum.Commands.Archive;
 
 /// <summary>
 /// Rebuilds the state at a point in time by loading a full backup and applying the log after it. It verifies the state
-/// hash at every <see cref="LogMark"/>. Only the store and a few files are in memory, however long the log is.
+/// hash at every <see cref="LogMark"/> (a checkpoint in the archived log). Only the store and a few files are in
+/// memory, however long the log is.
 /// </summary>
 internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, CancellationToken cancel)
 {
@@ -26,21 +27,24 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     private double _done;
     private long _revision;
 
-    /// <summary>The newest moment that is known to be restorable.</summary>
+    /// <summary>The newest revision that is known to be restorable, and its time.</summary>
     private (long Revision, long Time)? _reached;
 
-    /// <summary>The first mark after the requested time, if the replay came to it.</summary>
+    /// <summary>The first log checkpoint after the requested time; null if the replay has not reached one.</summary>
     private (long Revision, long Time)? _beyond;
 
-    /// <summary>The last entry that is known to leave the store at the requested revision.</summary>
+    /// <summary>The index of the last applied entry that did not raise the revision above the requested one.</summary>
     private ulong _atRevision;
 
-    /// <summary>The index of the newest full backup before the moment, which every replay must reach.</summary>
+    /// <summary>
+    /// The log index of the newest full backup before the requested point. The replay must reach this index, even if it
+    /// has to start from an older backup.
+    /// </summary>
     private ulong _indexMin;
 
     public LogReplay State { get; } = new(engine);
 
-    /// <summary>A time at which the store was at <see cref="State"/>.</summary>
+    /// <summary>A time, in Unix milliseconds, at which the cluster had the replayed <see cref="State"/>.</summary>
     public long Time { get; private set; }
 
     /// <summary>Warnings about problems that did not prevent the restore, such as unusable files.</summary>
@@ -51,8 +55,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         () => Volatile.Read(ref _revision) is > 0 and var revision ? $"revision {revision}" : "loading a full backup");
 
     /// <summary>
-    /// Replays up to the requested time or revision. For a revision it restores the last state with that revision,
-    /// because users, leases and quotas change without a new one.
+    /// Replays up to the requested time or revision. For a revision, it restores the last state with that revision,
+    /// because changes to users, leases and quotas do not raise the revision.
     /// </summary>
     /// <exception cref="ArchiveException">
     /// The restore is impossible; the message names the nearest restorable points.
@@ -78,8 +82,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
             if (moment.Revision is not null && State.Index != _atRevision)
             {
-                // Only applying an entry shows that it raises the revision. That cannot be undone, so replay again and
-                // stop before it.
+                // The replay went past the requested revision, because only applying an entry shows that it raises the
+                // revision. An entry cannot be undone, so replay again and stop before that entry.
                 var last = _atRevision;
                 LoadAny(usable);
                 Advance(period.Timeline, moment, last);
@@ -102,13 +106,16 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         }
     }
 
-    /// <summary>Restores every period of a timeline, and reads the files that have no entries.</summary>
+    /// <summary>
+    /// Verifies a timeline: replays each restorable period, and reads the files without log entries (heartbeats and gap
+    /// markers).
+    /// </summary>
     /// <returns>The problems found.</returns>
     public IEnumerable<string> Verify(Survey survey) => survey.Periods.SelectMany(Verify).Concat(
         survey.Timeline.LogFrom(0, cancel).Where(file => file.IsHeartbeat || file.Kind is ArchiveFileKind.Gap)
             .Select(ProblemOf).OfType<string>());
 
-    /// <summary>Restores every moment of a period, from each full backup to the next.</summary>
+    /// <summary>Replays a period's log from each full backup to the next, and yields the problems found.</summary>
     private IEnumerable<string> Verify(Period period)
     {
         (ulong Index, ulong Hash)? replayed = null;
@@ -156,14 +163,16 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         }
         catch (ArchiveException e) when (!e.IsAboutKey)
         {
-            return e.InnerException is FileNotFoundException ? null : e.Message; // A leader replaces its heartbeat.
+            // A missing file is not an error here, because the leader replaces its heartbeat file.
+            return e.InnerException is FileNotFoundException ? null : e.Message;
         }
     }
 
     /// <summary>Throws if a later file's timestamp shows that the leader's clock went backwards.</summary>
     private void RequireSteadyClock(Period period, long time, long stop)
     {
-        // A clock that goes back by a day triggers a full backup, so beyond one day only full backups need checking.
+        // A clock that goes back by a day triggers a full backup. So log files are checked only up to the first full
+        // backup that is more than a day after the stop time; later, only full backups are checked.
         var far = period.Fulls.FirstOrDefault(full => full.Last > State.Index && full.Time - stop > DayMilliseconds);
         var earlier = period.Timeline.LogFrom(State.Index + 1, cancel).TakeWhile(file => !(file.After > far?.Last))
             .Concat(period.Fulls.Where(full => full.Last > State.Index))
@@ -229,7 +238,9 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
 
             if (file.Last > State.Index && (file.After > State.Index || file.Kind is ArchiveFileKind.Gap))
             {
-                continue; // Another leader's file may still fill the hole.
+                // Skip this file, which is a gap marker or starts after the next entry. Another leader's file may have
+                // the missing entries.
+                continue;
             }
 
             if (file.Last > State.Index && !Apply(file, open, moment, last))
@@ -237,7 +248,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
                 return;
             }
 
-            // The time of a full backup supersedes that of the entries before it.
+            // Record this file's revision and time as restorable, unless it only has entries that the loaded full
+            // backup covers. In that case, keep the backup's time.
             _reached = file.Last == State.Index && (file.Last > first || file.IsHeartbeat)
                 ? (file.Revision, file.Time)
                 : _reached;
@@ -251,7 +263,7 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
         }
     }
 
-    /// <returns>False if the moment was reached before the end of the file.</returns>
+    /// <returns>False if the replay must stop within this file, because it has reached its target.</returns>
     private bool Apply(ArchiveFile file, Func<Stream> open, PointInTime moment, ulong last)
     {
         var index = State.Index;
@@ -300,8 +312,8 @@ internal sealed class ArchiveReplay(ArchiveSource archive, IEngine engine, Cance
     /// <returns>False if the replay ends within these entries.</returns>
     private bool ApplyRun(ArchiveFile file, ArchiveReader reader, LogMark mark, ulong count, long? revision, ulong last)
     {
-        // At the target revision, a key write either passes that revision or changes nothing. Defer it, and apply it
-        // only if another kind of entry follows.
+        // Once the store is at the target revision, a write to keys either raises the revision too far or changes
+        // nothing. So buffer such writes, and apply them only if another kind of entry follows or the buffer is full.
         var held = new List<byte[]>();
         var heldBytes = 0L;
         for (; count > 0; count--)

@@ -5,7 +5,8 @@ using Kvorum.Server.Archive;
 namespace Kvorum.Commands.Archive;
 
 /// <summary>
-/// Opens an archive for a command, lists its timelines, and finds the period that covers a point in time.
+/// Opens a backup archive for a command, lists its timelines (one cluster's history each), and finds the restorable
+/// period that covers a point in time.
 /// </summary>
 internal sealed class ArchiveSource(string location, IArchiveStore store, ArchiveKey? key) : IDisposable
 {
@@ -100,10 +101,11 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
     }
 
     /// <summary>
-    /// Finds the period that covers a point in time. It first lists only the log after the preceding full backup. If
-    /// that is broken or ambiguous, it lists everything, so that an error can name the cause and the nearest points.
+    /// Finds the restorable period that covers a point in time. To save requests, it first lists only the log files
+    /// after the preceding full backup. If that log is incomplete or the choice is ambiguous, it lists all files, so
+    /// that the error can name the cause and the nearest restorable points.
     /// </summary>
-    /// <param name="choose">Usually <see cref="Find"/>.</param>
+    /// <param name="choose">Selects the period from the scanned timelines; usually <see cref="Find"/>.</param>
     public Period Locate(
         PointInTime moment, Func<IReadOnlyList<Survey>, PointInTime, Period> choose, CancellationToken cancel)
     {
@@ -123,7 +125,9 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         return choose(Survey(cancel), moment);
     }
 
-    /// <exception cref="ArchiveException">No period holds the moment, or several timelines could be meant.</exception>
+    /// <exception cref="ArchiveException">
+    /// No period covers the point in time, or several timelines could be meant.
+    /// </exception>
     public static Period Find(IReadOnlyList<Survey> surveys, PointInTime moment)
     {
         Period[] periods = [.. surveys.SelectMany(survey => survey.Periods)];
@@ -160,7 +164,8 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         .Max(file => file?.Revision) ?? 0;
 
     /// <summary>
-    /// Lists a timeline's missing files, judging by file names. Recorded gaps are not counted as problems.
+    /// Describes the files that are missing from a timeline, based on the names of the others. Gaps, where changes were
+    /// never archived, are not reported as problems.
     /// </summary>
     public static IEnumerable<string> ProblemsOf(Survey survey)
     {
@@ -182,7 +187,7 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
 
     public void Dispose() => store.Dispose();
 
-    /// <summary>Whether the log is unbroken from the full backup before a moment until after that moment.</summary>
+    /// <summary>Whether the archive has every log file from the preceding full backup up to a point in time.</summary>
     private static bool Reaches(Period period, PointInTime moment, CancellationToken cancel)
     {
         var start = period.Fulls.Last(full => !IsAfter(full));
@@ -206,7 +211,9 @@ internal sealed class ArchiveSource(string location, IArchiveStore store, Archiv
         bool IsAfter(ArchiveFile file) => file.Time > moment.Time || file.Revision > moment.Revision;
     }
 
-    /// <returns>Negative for a period before the moment, positive for one after it, 0 if it holds it.</returns>
+    /// <returns>
+    /// Negative if the period ends before the point in time, positive if it starts after it, otherwise 0.
+    /// </returns>
     private static int ComparePeriod(Period period, PointInTime moment) => moment switch
     {
         { Revision: { } revision } => period.End.Revision < revision ? -1 : period.Start.Revision > revision ? 1 : 0,

@@ -59,7 +59,8 @@ internal static class BackupCommand
                 }
                 catch (ArchiveException e)
                 {
-                    problems.Add(e.Message); // Each timeline may have its own key.
+                    // Continue with the other timelines, because each may have its own encryption key.
+                    problems.Add(e.Message);
                 }
             }
         }

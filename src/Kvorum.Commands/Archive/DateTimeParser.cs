@@ -69,11 +69,13 @@ internal static partial class DateTimeParser
     }
 
     /// <param name="abbreviation">
-    /// Empty, or the local zone's abbreviation at that time. Others are rejected, because ones like CST are ambiguous.
+    /// The typed zone abbreviation, or empty. Only the local zone's abbreviation at that time is accepted, because
+    /// abbreviations such as CST are ambiguous.
     /// </param>
     private static DateTimeOffset InZone(DateTime time, TimeZoneInfo zone, string abbreviation)
     {
-        // At a daylight saving transition, a local time is valid with both offsets or with neither.
+        // Try the UTC offsets of the day before and the day after. At a daylight saving transition, a local time can be
+        // valid with both offsets or with neither.
         DateTimeOffset[] instants =
         [
             .. ((int[])[-1, 1]).Select(days => zone.GetUtcOffset(new DateTimeOffset(time.AddDays(days), default)))

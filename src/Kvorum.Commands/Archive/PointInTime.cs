@@ -23,7 +23,7 @@ internal sealed partial record PointInTime(long? Revision = null, long? Time = n
     public static PointInTime Parse(string option, string text, TimeProvider clock) =>
         Parse(option, text, clock, Environment.GetEnvironmentVariable("TZ"));
 
-    /// <param name="zoneVariable">The value of TZ.</param>
+    /// <param name="zoneVariable">The value of the TZ environment variable.</param>
     public static PointInTime Parse(string option, string text, TimeProvider clock, string? zoneVariable)
     {
         try

@@ -3,7 +3,7 @@ using Kvorum.Server.Archive;
 
 namespace Kvorum.Commands.Archive;
 
-/// <summary>Fetches the next files while one is replayed, because each costs a round trip.</summary>
+/// <summary>Prefetches the next archive files while one is replayed, to hide the latency of each request.</summary>
 internal static class ReadAhead
 {
     /// <summary>

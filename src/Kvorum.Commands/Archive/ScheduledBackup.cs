@@ -13,8 +13,8 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
     public string Node => File.Name[..NameForm().Match(File.Name).Index];
 
     /// <summary>
-    /// Describes each drop in revision between a node's consecutive backups. It indicates a restart on empty disks,
-    /// after which the newest backup is not the one to restore.
+    /// Describes each drop in revision between a node's consecutive backups. A drop indicates that the cluster was
+    /// restarted on empty disks, so the newest backup lacks the earlier data.
     /// </summary>
     /// <param name="backups">Oldest first.</param>
     public static IEnumerable<string> Restarts(IReadOnlyList<ScheduledBackup> backups) => backups
@@ -31,7 +31,7 @@ internal sealed partial record ScheduledBackup(FileInfo File, long Time, long Re
                 .OrderBy(backup => backup.Time).ThenBy(backup => backup.File.Name, StringComparer.Ordinal),
         ];
 
-    /// <summary>Reads the file as a restore would.</summary>
+    /// <summary>Verifies the backup by reading the whole file, as a restore would.</summary>
     /// <returns>The error; null if the file is valid.</returns>
     public string? Verify(CancellationToken cancel)
     {

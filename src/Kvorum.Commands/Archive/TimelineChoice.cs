@@ -10,7 +10,8 @@ internal static class TimelineChoice
     /// <summary>Whether a cluster began without the data of an earlier timeline, as after a lost disk.</summary>
     public static bool IsRestartAfter(this Survey later, Survey earlier)
     {
-        // A log entry raises the revision by at most one, so only a store that was restored can be ahead of its log.
+        // A log entry raises the revision by at most one. So a revision above the log index shows that the later
+        // cluster was restored from existing data.
         var first = later.Periods is [var period, ..] ? period.Start : later.Last;
         return earlier.Timeline.Created < later.Timeline.Created && first is not null
             && earlier.Last is { Revision: > 1 } last && (ulong)first.Revision <= first.Last
@@ -18,7 +19,8 @@ internal static class TimelineChoice
     }
 
     /// <summary>
-    /// Throws unless the chosen timeline continues the earlier ones, because a time alone does not identify a cluster.
+    /// Throws if the user must choose the timeline, because a time alone does not identify a cluster. That is the case
+    /// if the chosen timeline began without the data of an earlier one, or if timelines overlap.
     /// </summary>
     /// <exception cref="ArchiveException">Another timeline could be meant.</exception>
     public static void RequireSuccessor(Survey chosen, IReadOnlyList<Survey> surveys, PointInTime moment)
@@ -31,7 +33,8 @@ internal static class TimelineChoice
                 + "restarted on an empty disk", begun);
         }
 
-        // A rolling change of the archive key also leaves overlapping timelines, but they belong to one cluster.
+        // Overlaps between other timelines of the same cluster are tolerated, because a rolling change of the archive
+        // key causes them.
         if (begun.Any(one => begun.Any(other => Overlap(one, other)
             && (one == chosen || one.Timeline.ClusterId != other.Timeline.ClusterId))))
         {

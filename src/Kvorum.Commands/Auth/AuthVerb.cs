@@ -17,7 +17,7 @@ internal static class AuthVerb
 
     public static string Role(this ParseResult parsed) => parsed.GetRequiredValue<string>("ROLE");
 
-    /// <summary>Makes a change and prints OK.</summary>
+    /// <summary>Sets the command's action, which runs <paramref name="change"/> and then prints OK.</summary>
     public static Command Changes(
         this Command command, Func<ParseResult, AuthClient, CancellationToken, Task> change) =>
         command.WithClient(async (parsed, cluster, cancel) =>

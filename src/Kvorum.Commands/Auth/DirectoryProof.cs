@@ -4,8 +4,8 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Auth;
 
 /// <summary>
-/// Proves write access to data directories by writing a token's hash into them. For a minute, their nodes accept that
-/// token as root. Disposing deletes the files.
+/// Proves write access to data directories by writing a file with a random token's hash into each. For a minute, the
+/// nodes in those directories authenticate that token as root. Disposing deletes the files.
 /// </summary>
 internal sealed class DirectoryProof : IDisposable
 {
@@ -18,7 +18,8 @@ internal sealed class DirectoryProof : IDisposable
         _paths = [.. dataDirs.Select(dataDir => Path.Combine(dataDir, RecoveryToken.FileName))];
         foreach (var path in _paths)
         {
-            NewFile.Write(path, RecoveryToken.DigestOf(Token), NewFile.Public); // The node may run as another user.
+            // Make the file readable for all, because the node may run as another user.
+            NewFile.Write(path, RecoveryToken.DigestOf(Token), NewFile.Public);
         }
     }
 

@@ -84,7 +84,8 @@ internal static class RoleCommand
             (null, _, false) => KeyCalls.RangeOf(key, isPrefix),
             (null, false, true) => KeyRange.StartingAt(key),
 
-            // A misspelled option would be read as KEY and the key as END, granting the whole range between them.
+            // Reject an unknown option. Otherwise it would be read as KEY and the real key as END, which would select
+            // the whole range between them.
             ({ }, false, false) when key.StartsWith("--", StringComparison.Ordinal) =>
                 throw new UsageException($"Unrecognized option '{key}'."),
             ({ } last, false, false) => Bytes.FromText(last) > KeyCalls.Required(key)

@@ -46,7 +46,7 @@ internal static class UserDeletion
         }
         catch (KvorumRefusedException e) when (e.Reason is "Unimplemented" or "FailedPrecondition")
         {
-            // Leases have no owners in etcd and before cluster version 6.
+            // There is nothing to report: etcd, and Kvorum before cluster version 6, do not record a lease's owner.
         }
         catch (KvorumClientException e)
         {
@@ -71,7 +71,7 @@ internal static class UserDeletion
         var (held, _) = await cluster.Quotas.ListLeasesAsync(user, limit: 1, cancel).ConfigureAwait(false);
         if (exists || held == 0)
         {
-            // A name that has neither a user nor leases gets the cluster's usual error.
+            // If the name has neither a user nor leases, this call fails with the cluster's usual error.
             await DeleteAsync(cluster, user, cancel).ConfigureAwait(false);
         }
 

@@ -23,8 +23,8 @@ internal sealed class BackupOutput(Stream output) : Stream
     public static CommandFailedException Failed(string reason) => new(ExitCode.Failed, $"Nothing was saved: {reason}");
 
     /// <summary>
-    /// Opens the path if it is a pipe, waiting for its reader; otherwise returns null. The usual atomic rename would
-    /// replace a pipe.
+    /// Opens the path if it is a pipe, waiting for its reader; otherwise returns null. A pipe must be written directly,
+    /// because the atomic rename that is used for regular files would replace it.
     /// </summary>
     public static FileStream? OpenPipe(string path)
     {
@@ -51,11 +51,11 @@ internal sealed class BackupOutput(Stream output) : Stream
     {
         try
         {
-            // A write to a full pipe cannot be cancelled, only abandoned.
+            // A write to a full pipe cannot be cancelled, so on cancellation WaitAsync stops waiting for it.
             await output.WriteAsync(buffer, cancellationToken).AsTask().WaitAsync(cancellationToken)
                 .ConfigureAwait(false);
         }
-        catch (Exception e) when (e is IOException or ArgumentOutOfRangeException) // The latter is EFBIG.
+        catch (Exception e) when (e is IOException or ArgumentOutOfRangeException) // The latter: file too large.
         {
             throw Failed(e.Message);
         }

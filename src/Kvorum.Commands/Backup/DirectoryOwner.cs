@@ -17,7 +17,9 @@ internal static partial class DirectoryOwner
     private const int OfDescriptor = 0x1000; // AT_EMPTY_PATH
     private const int CloseOnExec = 0x8_0000;
 
-    /// <summary>O_DIRECTORY, which differs between processor families. O_NOFOLLOW is the next bit in both.</summary>
+    /// <summary>
+    /// The O_DIRECTORY flag, whose value differs between ARM and x86. On both, O_NOFOLLOW is the next higher bit.
+    /// </summary>
     private static int DirectoryOnly =>
         RuntimeInformation.ProcessArchitecture is Architecture.Arm or Architecture.Arm64 ? 0x4000 : 0x1_0000;
 
@@ -31,7 +33,9 @@ internal static partial class DirectoryOwner
         }
 
         const int WantsUserAndGroup = 0x18, UserAt = 5, GroupAt = 6;
-        Span<uint> status = stackalloc uint[64]; // struct statx, the same on every architecture.
+
+        // A buffer for struct statx, whose layout is the same on every architecture.
+        Span<uint> status = stackalloc uint[64];
         var descriptor = Open(CurrentDirectory, path, DirectoryOnly | CloseOnExec);
         using var handle = new SafeFileHandle(descriptor, ownsHandle: descriptor >= 0);
         var entries = new DirectoryInfo(path).GetFileSystemInfos()

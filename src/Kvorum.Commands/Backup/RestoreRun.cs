@@ -23,8 +23,8 @@ internal sealed class RestoreRun
     ];
 
     /// <summary>
-    /// The default revision increase of a restore. It exceeds any cluster's writes between two backups, and 2^33 such
-    /// increases fit in a revision.
+    /// The amount that a restore adds to the revision by default. It exceeds the number of writes that any cluster
+    /// makes between two backups, and a 64-bit revision still allows 2^33 such restores.
     /// </summary>
     private const long RevisionsSkipped = 1_000_000_000;
 
@@ -125,7 +125,9 @@ internal sealed class RestoreRun
         };
         var file = export?.FilePath ?? SnapshotArgument.Read(parsed, _file);
         var result = Import(settings, file, import, progress);
-        Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export); // Set whenever settings are read.
+
+        // DataDir is never null after the settings have been read.
+        Print(parsed.GetRequiredValue(_output), settings.DataDir!, result, export);
         if (!DirectoryOwner.TakeOverContents(settings.DataDir!))
         {
             Console.Error.WriteLine(

@@ -8,7 +8,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Backup;
 
-/// <summary>'kvorum snapshot salvage': a backup from the files of a node that cannot start.</summary>
+/// <summary>'kvorum snapshot salvage': creates a backup from the files of a node that cannot start.</summary>
 internal static class SalvageCommand
 {
     public static Command Create()

@@ -6,7 +6,8 @@ using Kvorum.Storage;
 namespace Kvorum.Commands.Backup;
 
 /// <summary>
-/// Opens the engines for a salvage in a private directory, because RocksDB writes to every database that it opens.
+/// Opens the storage engines for a salvage in a scratch directory. The node's database is copied there first, because
+/// RocksDB writes to every database that it opens.
 /// </summary>
 /// <param name="source">The node's engine directory, which a node with the memory engine lacks.</param>
 internal sealed class SalvageEngines(string source, string scratchPath, CancellationToken cancel)
@@ -37,8 +38,8 @@ internal sealed class SalvageEngines(string source, string scratchPath, Cancella
     }
 
     /// <summary>
-    /// Whether a file must be copied. The corruption marker is skipped, because reading all rows finds any relevant
-    /// damage again.
+    /// Whether a file must be copied. The marker file that records earlier corruption is not copied, because the
+    /// salvage reads all rows and so detects any relevant damage again.
     /// </summary>
     private static bool HoldsData(string name) => name == Current
         || name.StartsWith("MANIFEST-", StringComparison.Ordinal) || name.EndsWith(".sst", StringComparison.Ordinal);

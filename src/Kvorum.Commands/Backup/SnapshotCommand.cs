@@ -11,7 +11,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Backup;
 
-/// <summary>'kvorum snapshot': backups of a whole cluster in one file.</summary>
+/// <summary>'kvorum snapshot': saves, inspects, restores and salvages single-file backups of a cluster.</summary>
 internal static class SnapshotCommand
 {
     public static Command Create() => new(

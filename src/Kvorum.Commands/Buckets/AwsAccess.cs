@@ -26,7 +26,10 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     private readonly Lock _lock = new();
     private AmazonS3Client? _client;
 
-    /// <summary>A client whose credentials are valid now. The lookup may block, and ignores cancellation.</summary>
+    /// <summary>
+    /// Returns the S3 client, after checking that credentials are available. The credential lookup may block, and
+    /// cannot be cancelled.
+    /// </summary>
     /// <exception cref="IOException">There are no usable credentials, or no region.</exception>
     public async Task<AmazonS3Client> ClientAsync()
     {
@@ -38,13 +41,15 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         await RequireCredentialsAsync().ConfigureAwait(false);
         lock (_lock)
         {
-            // Without explicit credentials, the client uses the SDK's chain, which picks up a rewritten file.
+            // Without explicit credentials, the client uses the SDK's default credential chain, which also picks up
+            // changes to the credentials file.
             return _client ??= given is null ? new AmazonS3Client(Configure()) : new AmazonS3Client(given, Configure());
         }
     }
 
     /// <summary>
-    /// Describes a failure by the SDK's exception type and error code. Its messages are unstable and may quote secrets.
+    /// Describes a failure by its exception type and error code. The messages of the SDK's exceptions are not used,
+    /// because they are unstable and may quote secrets.
     /// </summary>
     public static string Describe(Exception failure, string bucket) => failure switch
     {
@@ -82,8 +87,8 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;
 
     /// <summary>
-    /// Copies the profile's ca_bundle into AWS_CA_BUNDLE. The SDK reads only that variable, also for its token service
-    /// clients.
+    /// Copies the AWS profile's ca_bundle setting into the AWS_CA_BUNDLE variable. The SDK ignores that setting and
+    /// reads only the variable, which also applies to its token service clients.
     /// </summary>
     private static void UseBundleOfProfile()
     {
@@ -138,7 +143,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
         return "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or log in again";
     }
 
-    // The SDK creates the clients of the token services by reflection, so the native program must keep them.
+    // The SDK creates the token service clients by reflection, so Native AOT must not trim their constructors.
     [DynamicDependency(Constructors, typeof(AmazonSecurityTokenServiceClient))]
     [DynamicDependency(Constructors, typeof(AmazonSecurityTokenServiceConfig))]
     [DynamicDependency(Constructors, typeof(AmazonSSOClient))]
@@ -147,7 +152,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
     [DynamicDependency(Constructors, typeof(AmazonSSOOIDCConfig))]
     private async Task RequireCredentialsAsync()
     {
-        // With a relative path, the SDK would silently go on to other credentials.
+        // Make the token file's path absolute. The SDK would silently ignore a relative path and try other credentials.
         const string TokenFile = AssumeRoleWithWebIdentityCredentials.WebIdentityTokenFileEnvVariable;
         if (Variable(TokenFile) is { } path && !Path.IsPathRooted(path))
         {
@@ -168,7 +173,7 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
 
     private AmazonS3Config Configure()
     {
-        // Files carry their own checksums, and many servers reject the SDK's.
+        // Use the SDK's checksums only where required: many servers reject them, and archive files have their own.
         var config = new AmazonS3Config
         {
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
@@ -176,10 +181,10 @@ internal sealed class AwsAccess(BucketUrl url, AWSCredentials? given) : IDisposa
             MaxErrorRetry = 2,
         };
 
-        // The SDK alone would rank AWS_DEFAULT_REGION below the profile.
+        // Read the region variables here, because the SDK would prefer the profile to AWS_DEFAULT_REGION.
         var region = url.Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION");
 
-        // The property's default comes from AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the profile.
+        // The SDK initializes ServiceURL from AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the profile.
         if ((url.Endpoint ?? config.ServiceURL) is { } endpoint)
         {
             config.ServiceURL = endpoint;

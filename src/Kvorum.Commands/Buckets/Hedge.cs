@@ -9,9 +9,9 @@ namespace Kvorum.Commands.Buckets;
 internal sealed class Hedge(CancellationToken limit)
 {
     /// <summary>
-    /// The time without progress before a request is repeated. With the archive's default interval, one lost request
-    /// then delays a change by less than 2 s. It must be under 1 s, after which an upload stops waiting for "100
-    /// Continue" and sends its body, which looks like progress.
+    /// The time without progress after which a request is repeated. With the default archive interval, one lost request
+    /// then delays the archiving of a change by less than 2 s. The value must be under 1 s: after that time, an upload
+    /// stops waiting for "100 Continue" and sends its body, which looks like progress.
     /// </summary>
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(800);
 

@@ -1,6 +1,9 @@
 namespace Kvorum.Commands.Buckets;
 
-/// <summary>Reads an object in parts, so that each request has a time limit and no connection idles.</summary>
+/// <summary>
+/// Reads an S3 object with one range request per part, so that each request can have a timeout and no connection is
+/// left idle in the middle of a response.
+/// </summary>
 /// <param name="readPart">Returns <paramref name="partBytes"/> from an offset, or fewer at the end.</param>
 internal sealed class RangeStream(Func<long, byte[]> readPart, int partBytes) : Stream
 {

@@ -127,7 +127,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     {
         var part = new byte[Math.Min(partBytes, content.Length - content.Position)];
         content.ReadExactly(part);
-#pragma warning disable CA5351 // The protocol prescribes MD5, against damage in transit.
+#pragma warning disable CA5351 // S3 prescribes MD5 here. It only detects damage in transit.
         return (part, Convert.ToBase64String(MD5.HashData(part)));
 #pragma warning restore CA5351
     }
@@ -135,7 +135,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
     private string KeyOfFolder(string folder) => folder.Length == 0 ? url.Prefix : $"{url.Prefix}{folder}/";
 
     /// <summary>
-    /// Checks for a key by listing it. If only a prefix may be listed, a server returns 403 for a missing key too.
+    /// Checks whether an object exists by listing its key. This is needed because S3 returns 403 instead of 404 for a
+    /// missing object if the credentials may list only a prefix.
     /// </summary>
     private async Task<bool> IsListedAsync(AmazonS3Client client, string name, Hedge hedge)
     {
@@ -211,8 +212,8 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
 
     private void PutInParts(string key, Stream content, CancellationToken cancel)
     {
-        // Hedge only uploads small enough to be log files, which are urgent. A repeated part can invalidate the upload
-        // on servers that give each copy its own ETag.
+        // Hedge (repeat stalled requests) only if the upload is small enough to be a log file, which is urgent.
+        // Repeating a part can invalidate the upload on servers that give each copy its own ETag.
         var attempts = content.Length <= 3 * PartBytes ? AttemptsMax : 1;
         var id = Call(
             (client, hedge) => client.InitiateMultipartUploadAsync(url.Bucket, key, hedge.Token), cancel, 0, attempts)
@@ -226,7 +227,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
                 parts.Add(PutPart(key, id, number, NextPart(content, partBytes), attempts, cancel));
             }
 
-            // AWS may take minutes to assemble a large object.
+            // Extend the timeout as if for four parts, because AWS may take minutes to assemble a large object.
             Call(
                 (client, hedge) => client.CompleteMultipartUploadAsync(
                     new() { BucketName = url.Bucket, Key = key, UploadId = id, PartETags = [.. parts] }, hedge.Token),
@@ -240,7 +241,7 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
             }
             catch (IOException)
             {
-                // RemoveUnfinished finds it later.
+                // Ignore the failure. RemoveUnfinished aborts the upload later.
             }
 
             throw;
@@ -287,8 +288,9 @@ internal sealed class S3Store(BucketUrl url, AWSCredentials? credentials = null)
         cancel);
 
     /// <summary>
-    /// Runs a hedged request with a timeout. The credential lookup blocks and ignores cancellation, so a call that
-    /// times out is abandoned. No other starts until it has ended, which bounds the number of threads.
+    /// Runs a hedged request with a timeout. A call that times out is abandoned, because the credential lookup blocks
+    /// and cannot be cancelled. Later calls wait until the abandoned call has finished, which bounds the number of
+    /// blocked threads.
     /// </summary>
     private T Call<T>(
         Func<AmazonS3Client, Hedge, Task<T>> call, CancellationToken cancel, long bytes = 0, int attempts = AttemptsMax)

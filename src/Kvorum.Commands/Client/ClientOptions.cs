@@ -7,7 +7,7 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Commands.Client;
 
 /// <summary>The connection options of every client command: endpoints, timeout, TLS and login.</summary>
-/// <param name="logsIn">False ignores --user and its variables.</param>
+/// <param name="logsIn">Whether the command logs in. If false, it has no --user and ignores KVORUM_USER.</param>
 internal sealed class ClientOptions(bool logsIn = true)
 {
     private const string EndpointsVariable = "KVORUM_ENDPOINTS";
@@ -16,7 +16,10 @@ internal sealed class ClientOptions(bool logsIn = true)
     /// <summary>The timeout for discovering the members before a command starts.</summary>
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long endpoints that are all unusable are retried, unless --timeout is given.</summary>
+    /// <summary>
+    /// How long a command retries when every endpoint has a known problem, such as a refused connection. It does not
+    /// apply if --timeout is given.
+    /// </summary>
     private static readonly TimeSpan UnusableTimeout = TimeSpan.FromSeconds(1);
 
     private readonly Lazy<RunningCluster?> _nearby = new(() => RunningCluster.WaitForNearby(new Uri(EndpointUsual)));
@@ -89,7 +92,7 @@ internal sealed class ClientOptions(bool logsIn = true)
         var found = view.Answered.Select(node => node.Endpoint).OfType<Uri>();
         var options = Read(parsed, [.. given.Concat(found).DistinctBy(url => url.Authority)], Timeout(parsed));
 
-        // Streams must skip an unreachable node quickly.
+        // Use the client's short default connect timeout, so that streams fail over quickly from an unreachable node.
         return new(WithDiagnosis(parsed, options with { ConnectTimeout = null }));
     }
 
@@ -110,8 +113,9 @@ internal sealed class ClientOptions(bool logsIn = true)
     private RunningCluster? Nearby(ParseResult parsed) => UsesDefaultEndpoints(parsed) ? _nearby.Value : null;
 
     /// <summary>
-    /// Adds connection diagnosis, and giving up early on unusable endpoints. The latter is off for a local 'up', whose
-    /// nodes may still be starting.
+    /// Configures the client to explain connection failures, and to give up early if it can explain the failure of
+    /// every endpoint. It does not give up early if --timeout is given, or for a local 'kvorum up' cluster, whose nodes
+    /// may still be starting.
     /// </summary>
     private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
     {

@@ -28,7 +28,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
     public NodeReport? PeerOf(NodeReport node) =>
         Answered.FirstOrDefault(other => other.Connected.GetValueOrDefault(node.Name));
 
-    /// <summary>Why a node did not respond, and what the others know about it.</summary>
+    /// <summary>Describes why a node did not respond, and names a peer that is still connected to it.</summary>
     public string ProblemOf(NodeReport node) => PeerOf(node) is { } peer
         ? $"{node.Problem?.TrimEnd('.')}, but {peer.Name} is connected to it"
         : node.Problem ?? "";
@@ -70,7 +70,7 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             {
                 if (report.NodeId.Length > 0 && _nodes.Exists(node => node.NodeId == report.NodeId))
                 {
-                    continue; // Two URLs of one node.
+                    continue; // Skip a node that was already reached through another URL.
                 }
 
                 _nodes.Add(report);
@@ -168,7 +168,8 @@ internal sealed record ClusterView(IReadOnlyList<NodeReport> Nodes, MembersRepor
             url is { Host: "localhost" } ? $"127.0.0.1:{url.Port}" : url?.Authority;
 
         /// <summary>
-        /// Attributes a report to the expected member, as an error if a different node responded at its URL.
+        /// Checks a report against the member that was queried. A failed query gets that member's name and id. A
+        /// response from a different node becomes an error report for that member.
         /// </summary>
         private static NodeReport Expected(NodeReport report, MemberReport? member) => member switch
         {

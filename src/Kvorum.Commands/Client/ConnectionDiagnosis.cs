@@ -5,13 +5,16 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>Names the reason why an endpoint has never responded, if the user can do something about it.</summary>
+/// <summary>
+/// Probes an endpoint that has never responded, to find a cause that the user can fix, such as a wrong port or URL
+/// scheme.
+/// </summary>
 /// <remarks>The probes send no credentials, and no data to a server whose certificate is not trusted.</remarks>
 internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
 {
     /// <summary>
-    /// The probe message. A peer port responds with its magic number, and the blank line makes an HTTP server respond
-    /// too.
+    /// The probe message: a Kvorum peer hello, followed by a blank line. A peer port responds with its magic number,
+    /// and the blank line makes an HTTP server respond too.
     /// </summary>
     private static readonly byte[] ProbeMessage =
         [.. PeerWire.EncodeSpeaker(PeerHandshake.WhoIsThere, ""), .. "\r\n\r\n"u8];
@@ -23,7 +26,7 @@ internal sealed class ConnectionDiagnosis(SslClientAuthenticationOptions tls)
         Peer,
     }
 
-    /// <param name="cancel">Ends the probes when the failed attempt's time is over.</param>
+    /// <param name="cancel">Cancels the probes when the failed attempt's timeout expires.</param>
     /// <returns>Null if the cause is unknown, or may be transient.</returns>
     public async Task<string?> ExplainAsync(Uri url, Exception failure, CancellationToken cancel)
     {

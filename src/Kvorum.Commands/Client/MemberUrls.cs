@@ -7,7 +7,10 @@ namespace Kvorum.Commands.Client;
 /// <summary>Finds out which of a member's advertised client URLs works from this machine.</summary>
 internal static class MemberUrls
 {
-    /// <summary>The member's URLs, beginning with the one on the network of <paramref name="endpoints"/>.</summary>
+    /// <summary>
+    /// Returns a member's client URLs. Those that appear to be on the same network as <paramref name="endpoints"/> come
+    /// first.
+    /// </summary>
     public static Uri[] Of(MemberReport member, MembersReport membership, IEnumerable<Uri> endpoints)
     {
         var urls = CallerUrls.Parse(member.ClientUrls);
@@ -20,8 +23,11 @@ internal static class MemberUrls
         return [.. (unique.Length > 0 ? unique : urls).OrderByDescending(url => likely.Contains(url))];
     }
 
-    /// <summary>The first successful response in the order of the URLs, or else the first URL's failure.</summary>
-    /// <param name="urls">The password must be safe to send to at least one of them.</param>
+    /// <summary>
+    /// Queries a member at its URLs. Returns the first successful response in URL order, or the first URL's failure if
+    /// none succeeds.
+    /// </summary>
+    /// <param name="urls">The member's URLs. At least one of them must be safe to send the password to.</param>
     public static async Task<T> AskAsync<T>(
         KvorumClientOptions options, MemberReport member, Uri[] urls, Func<Uri, CancellationToken, Task<T>> ask,
         Predicate<T> isSuccess, CancellationToken cancel)
@@ -29,8 +35,9 @@ internal static class MemberUrls
         var safest = options.SafeAmong(urls);
         var first = await AskAtOnceAsync(safest, ask, isSuccess, cancel).ConfigureAwait(false);
 
-        // A running member that is not at its loopback URL is in another container, so try its other URLs. If it may be
-        // down, try only https: on the host, a container's name can resolve to an unrelated machine.
+        // If the preferred URLs fail, try the rest: a running member that is not at its loopback URL is in another
+        // container. If the member may be down, try only https URLs, because on the host a container's name can resolve
+        // to an unrelated machine.
         Uri[] others = [.. urls.Except(safest).Where(url => member.IsConnected || url.Scheme == Uri.UriSchemeHttps)];
         if (isSuccess(first) || options.SafeAmong(others) is not [_, ..] rest)
         {

@@ -6,7 +6,7 @@ namespace Kvorum.Commands.Client;
 /// <summary>Reads the JSON documents that a node responds with.</summary>
 internal static class NodeResponse
 {
-    /// <exception cref="CommandFailedException">The body is not such a document.</exception>
+    /// <exception cref="CommandFailedException">The body is not valid JSON of the expected type.</exception>
     public static T Read<T>(byte[] body)
     {
         try

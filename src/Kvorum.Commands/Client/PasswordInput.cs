@@ -26,10 +26,11 @@ internal static class PasswordInput
             throw new UsageException($"{label}: cannot prompt because stdin is not a terminal. Use {alternatives}.");
         }
 
-        Console.TreatControlCAsInput = true; // The command's own signal handler would not end the read.
+        // Read Ctrl-C as a key, because the command's signal handler could not interrupt the blocking read.
+        Console.TreatControlCAsInput = true;
         try
         {
-            _ = Console.KeyAvailable; // Turns echo off before the prompt appears.
+            _ = Console.KeyAvailable; // As a side effect, this turns off the terminal's echo before the prompt appears.
             Console.Error.Write($"{label}: ");
             return ReadLine();
         }

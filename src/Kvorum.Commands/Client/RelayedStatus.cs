@@ -6,7 +6,10 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Commands.Client;
 
-/// <summary>Behind a forwarded port or a load balancer, gets the other members' status through that endpoint.</summary>
+/// <summary>
+/// Fetches the status of unreachable members through a reachable node. This is needed when the command connects through
+/// a forwarded port or a load balancer.
+/// </summary>
 internal static class RelayedStatus
 {
     /// <summary>
@@ -23,7 +26,8 @@ internal static class RelayedStatus
             return view;
         }
 
-        var limit = timeout + DashboardLimits.SilenceMax; // The node waits that long for a member that hangs.
+        // Allow extra time, because the relaying node waits up to SilenceMax for a member that hangs.
+        var limit = timeout + DashboardLimits.SilenceMax;
         var attempt = await client.SendToAsync(url, RestRequest.Get("/v1/nodes"), limit, cancel).ConfigureAwait(false);
         var reports = attempt.Response is { IsSuccess: true } response ? Parse(response.Body) : [];
         return view with { Nodes = [.. view.Nodes.Take(view.GivenCount), .. discovered.Select(Relayed)] };
@@ -39,8 +43,9 @@ internal static class RelayedStatus
     }
 
     /// <summary>
-    /// Whether this machine is on the members' network, so that a URL that fails is that member's fault. A single
-    /// loopback URL proves nothing, because a forwarded port may have the same number.
+    /// Whether this machine can reach the members' advertised URLs, in which case a failing URL indicates a problem
+    /// with that member. Reaching only one loopback URL proves nothing, because it may be a forwarded port with the
+    /// same number.
     /// </summary>
     private static bool ReachesAdvertisedUrls(ClusterView view)
     {

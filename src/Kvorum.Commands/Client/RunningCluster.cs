@@ -25,10 +25,15 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
 
     private static readonly TimeSpan StartWait = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long an 'up' that was started together with a command may need to take its lock.</summary>
+    /// <summary>
+    /// How long a command waits for a 'kvorum up' that was started at the same time to take its lock.
+    /// </summary>
     public static TimeSpan LockWait { get; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The cluster in the current directory or its kvorum-data, also one that is just starting.</summary>
+    /// <summary>
+    /// Finds a 'kvorum up' cluster in ./kvorum-data or the current directory, and waits for it if it is starting.
+    /// Returns null if there is none.
+    /// </summary>
     /// <param name="otherwise">
     /// The default endpoint. If it accepts connections, there is no wait for an 'up' to take its lock.
     /// </param>
@@ -75,7 +80,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     {
         try
         {
-            // Asking for write access excludes the clusters of other users.
+            // Open for writing too, so that the check fails with an access error for another user's cluster.
             File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite).Dispose();
             return false;
         }
@@ -88,7 +93,8 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     /// <returns>The lock, or null if another 'up' holds it.</returns>
     public static async Task<IDisposable?> TryLockAsync(string dataDir)
     {
-        const int AttemptsMax = 10; // A command that looks for the cluster holds a shared lock for a moment.
+        // Retry, because another command briefly holds a shared lock while it checks for a running cluster.
+        const int AttemptsMax = 10;
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             try
@@ -154,7 +160,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     {
         if (OperatingSystem.IsWindows())
         {
-            // The files of an elevated process belong to the administrators' group.
+            // Also accept the Administrators group, which owns the files that an elevated process creates.
             using var identity = WindowsIdentity.GetCurrent();
             var security = new FileInfo(path).GetAccessControl(AccessControlSections.Owner);
             return security.GetOwner(typeof(SecurityIdentifier)) is SecurityIdentifier owner
@@ -168,7 +174,9 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
         }
 
         const int CurrentDirectory = -100, NoFollow = 0x100, WantsOwner = 0x8, OwnerAt = 5;
-        Span<uint> status = stackalloc uint[64]; // struct statx, the same on every architecture.
+
+        // A buffer for struct statx, whose layout is the same on every architecture.
+        Span<uint> status = stackalloc uint[64];
         return ReadStatus(CurrentDirectory, path, NoFollow, WantsOwner, status) == 0 && status[OwnerAt] == UserId();
     }
 

@@ -21,7 +21,7 @@ internal sealed class TlsOptions
         command.Add(_key);
     }
 
-    /// <exception cref="UsageException">A file is missing or wrong.</exception>
+    /// <exception cref="UsageException">A certificate or key file is missing or invalid.</exception>
     public SslClientAuthenticationOptions Read(ParseResult parsed, string? trustedCaDefault = null)
     {
         try
@@ -39,7 +39,10 @@ internal sealed class TlsOptions
         }
     }
 
-    /// <summary>Whether any file is named: an endpoint without a scheme then means https, as for etcdctl.</summary>
+    /// <summary>
+    /// Whether a CA or client certificate is given. If so, an endpoint without a scheme defaults to https, as in
+    /// etcdctl.
+    /// </summary>
     public bool IsGiven(ParseResult parsed) => (TextOf(parsed, _trustedCa) ?? TextOf(parsed, _certificate)) is not null;
 
     private static string? TextOf(ParseResult parsed, Option<string?> option)

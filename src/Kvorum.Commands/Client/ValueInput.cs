@@ -1,6 +1,6 @@
 namespace Kvorum.Commands.Client;
 
-/// <summary>A value from the command line, or from stdin when it is written as '-'.</summary>
+/// <summary>Reads a value from a command-line argument, or from stdin if the argument is '-'.</summary>
 internal static class ValueInput
 {
     /// <summary>The largest value that a node can accept with any max-request-bytes.</summary>

@@ -39,7 +39,9 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     /// <summary>How long to poll for a log index that all nodes have reported.</summary>
     public static readonly TimeSpan CommonIndexMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>The minimum timeout of a request, even after the overall time limit.</summary>
+    /// <summary>
+    /// The minimum timeout of a request. It applies even when the check's overall timeout has expired.
+    /// </summary>
     private static readonly TimeSpan RequestTimeoutMin = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
@@ -47,7 +49,8 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     /// <summary>
-    /// The next request's timeout. It has a minimum, so that one slow node cannot make the others seem unresponsive.
+    /// The timeout for the next request: the check's remaining time, but at least <c>RequestTimeoutMin</c>. Without
+    /// that minimum, one slow node could use up the time and make the others seem unresponsive.
     /// </summary>
     private TimeSpan Left => TimeSpan.FromTicks(Math.Max((timeout - _clock.Elapsed).Ticks, RequestTimeoutMin.Ticks));
 
@@ -72,8 +75,9 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
                 ExitCode.Usage, "The endpoints belong to different clusters.");
         }
 
-        _clock.Restart(); // Time spent waiting for a hung node must not count against the others.
-        var areAllHere = view.Membership?.Members is { Count: > 0 } members // A node that repairs its log lists none.
+        _clock.Restart(); // Restart the timeout, so that waiting for a hung node does not shorten the comparison.
+        // The member list can be empty, because a node that is repairing its log reports no members.
+        var areAllHere = view.Membership?.Members is { Count: > 0 } members
             && members.All(member => nodes.Any(node => node.NodeId == member.Id));
         var silent = view.Nodes.Where(node => node.Problem is not null).ToArray();
         var missing = (areAllHere ? [] : silent).Select(node => (node.Title, view.ProblemOf(node))).ToList();

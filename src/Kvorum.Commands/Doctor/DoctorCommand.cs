@@ -85,7 +85,10 @@ internal static class DoctorCommand
         ["shortages"] = ShortagesOf(checkup).ToJson(),
     });
 
-    /// <summary>Describes recent resource shortages. They are not findings, so they do not fail the command.</summary>
+    /// <summary>
+    /// Describes the resources that each node has recently run short of. These lines are only informational, and do not
+    /// affect the exit code.
+    /// </summary>
     private static IEnumerable<string> ShortagesOf(Checkup checkup) => checkup.Responding.SelectMany(
         node => (node.Now.SelfCheck?.Shortages ?? []).Select(shortage => $"Recently on {node.Name}: {shortage}"));
 }

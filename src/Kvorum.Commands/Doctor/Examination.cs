@@ -45,7 +45,7 @@ internal sealed class Examination(KvorumClient client, IReadOnlyList<Uri> endpoi
         return (view.Membership, looks);
     }
 
-    /// <summary>Returns the node's failing readiness checks, or null.</summary>
+    /// <summary>Returns the node's failing readiness checks; null if it is ready or cannot be queried.</summary>
     private async Task<string?> NotReadyAsync(NodeReport node, CancellationToken cancel) =>
         await GetAsync(node, "/readyz?verbose", cancel).ConfigureAwait(false)
             is { Outcome: not AttemptOutcome.Answered, Response: { } response }

@@ -12,7 +12,8 @@ namespace Kvorum.Commands.Doctor;
 internal sealed record MirrorResult(string Node, string Url, MirrorComparison? Found, string? Problem);
 
 /// <summary>
-/// Makes each node compare its Redis mirror with its own keys. If the nodes are also equal, all copies are.
+/// Makes each node compare its Redis mirror with its own keys. Together with the comparison between the nodes, this
+/// shows that all copies of the data are equal.
 /// </summary>
 internal sealed class MirrorCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {

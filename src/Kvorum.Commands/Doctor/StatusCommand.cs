@@ -9,10 +9,13 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Doctor;
 
-/// <summary>'kvorum status': every node's own picture of itself, side by side.</summary>
+/// <summary>'kvorum status': shows the status that each node reports about itself, one row per node.</summary>
 internal static class StatusCommand
 {
-    /// <summary>The wait before two leaders are checked again. A leadership transfer takes less.</summary>
+    /// <summary>
+    /// How long to wait before sampling again if two nodes claim to be the leader. The delay is longer than a
+    /// leadership transfer, which can cause that briefly.
+    /// </summary>
     private static readonly TimeSpan SecondSampleDelay = TimeSpan.FromSeconds(1);
 
     public static Command Create()
@@ -51,7 +54,7 @@ internal static class StatusCommand
         });
     }
 
-    /// <summary>The nodes as a table for people; problems go to stderr.</summary>
+    /// <summary>Prints the nodes as a table, followed by notes. Connection problems go to stderr.</summary>
     public static void PrintTable(ClusterView view)
     {
         var table = Terminal.Table(
@@ -101,7 +104,7 @@ internal static class StatusCommand
         }
     }
 
-    /// <summary>A line for each; clusters without mirrors hear nothing of them.</summary>
+    /// <summary>Prints one line for each node that has a Redis mirror, and nothing if there are no mirrors.</summary>
     private static void PrintMirrors(ClusterView view)
     {
         foreach (var report in view.Answered)

@@ -72,7 +72,7 @@ internal static class GetCommand
         using var output = Console.OpenStandardOutput();
         await output.WriteAsync(value, cancel).ConfigureAwait(false);
 
-        // On a terminal the next prompt starts on its own line; in a pipe the value stays as it is.
+        // On a terminal, add a newline so that the prompt starts on its own line. Redirected output stays exact.
         if (!Console.IsOutputRedirected && (value.IsEmpty || value.Span[^1] != (byte)'\n'))
         {
             output.WriteByte((byte)'\n');

@@ -11,12 +11,15 @@ internal sealed class KeyList(KvorumClient client, KeyRange range, ListOptions o
     /// <summary>The maximum number of rows in a table if --limit is not given.</summary>
     private const int TableRowsMax = 1_000;
 
-    /// <summary>The buffer size at which JSON is flushed. Escaping can make a page six times larger.</summary>
+    /// <summary>
+    /// The number of buffered bytes at which the JSON output is flushed. Buffering a whole page of keys could take six
+    /// times the page's size, because of escaping.
+    /// </summary>
     private const int PendingBytesMax = 64 << 10;
 
     /// <param name="isAsciiOnly">
-    /// Whether to escape all other characters. Before 7.4, PowerShell decodes redirected output with the console's
-    /// code page, which corrupts them.
+    /// Whether to escape non-ASCII characters. PowerShell before 7.4 decodes redirected output with the console's code
+    /// page, which corrupts such characters.
     /// </param>
     public static JsonWriterOptions JsonOptions(bool isAsciiOnly) =>
         isAsciiOnly ? new() { Indented = true } : OutputFormat.WriterOptions(isIndented: true);

@@ -136,7 +136,7 @@ internal static class LeaseCommand
             {
                 await Console.Error.WriteLineAsync($"Renewal failed; retrying: {e.Message}").ConfigureAwait(false);
                 await Task.Delay(RetryPause, stop).ConfigureAwait(false);
-                continue; // The lease has not ended yet.
+                continue; // Retry, because the lease has not expired yet.
             }
 
             renewed = asked;
@@ -157,7 +157,10 @@ internal static class LeaseCommand
     private static CommandFailedException NotFound(long id) =>
         new(ExitCode.NotFound, $"Lease {LeaseText.Of(id)} was not found; it may have expired.");
 
-    /// <summary>Finds a lease's user in the lock listing, because etcd's API does not report it.</summary>
+    /// <summary>
+    /// Finds the user who owns a lease by querying the lock listing, because etcd's lease API does not report the
+    /// owner.
+    /// </summary>
     /// <returns>Null unless the lease belongs to a lock and the first endpoint responds promptly.</returns>
     private static async Task<string?> UserOfAsync(KvorumClient cluster, LeaseState lease, CancellationToken cancel)
     {

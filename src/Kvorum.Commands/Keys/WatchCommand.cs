@@ -7,7 +7,7 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Commands.Keys;
 
-/// <summary>'kvorum watch KEY': a line for each change, until Ctrl-C.</summary>
+/// <summary>'kvorum watch KEY': prints a line for each change, until Ctrl-C.</summary>
 internal static class WatchCommand
 {
     /// <summary>How often the connection state is checked. Shorter interruptions may go unreported.</summary>
@@ -73,7 +73,9 @@ internal static class WatchCommand
         }
     }
 
-    /// <summary>Reports disconnects and reconnects on stderr, which the watch itself would hide.</summary>
+    /// <summary>
+    /// Reports lost and restored connections on stderr, because the watch itself reconnects silently.
+    /// </summary>
     private static async Task ReportDisconnectsAsync(
         KvorumClientOptions options, Watcher watcher, CancellationToken end)
     {

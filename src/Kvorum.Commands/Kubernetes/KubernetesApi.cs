@@ -11,8 +11,9 @@ internal sealed class KubernetesApi : IDisposable
     private const int ResponseBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// The text that identifies an eviction refused for overlapping budgets, which is a status 500 without a reason
-    /// code (pkg/registry/core/pod/storage/eviction.go).
+    /// Part of the error message when Kubernetes refuses an eviction because several disruption budgets cover the pod.
+    /// The text must be matched, because the response is a 500 without a reason code
+    /// (pkg/registry/core/pod/storage/eviction.go).
     /// </summary>
     private const string SeveralBudgets = "more than one PodDisruptionBudget";
 
@@ -61,8 +62,8 @@ internal sealed class KubernetesApi : IDisposable
     }
 
     /// <summary>
-    /// Gives up field ownership of the update strategy, if this program has it. Every change of the field takes
-    /// ownership.
+    /// Removes this program from the StatefulSet's managed fields, if it is listed. Kubernetes makes it the manager of
+    /// the update strategy whenever it changes that field.
     /// </summary>
     public Task DisownAsync(JsonNode set, CancellationToken cancel) => UpdateStrategy.Disowned(set) is { } fields
         ? ReplaceAsync(set, "/metadata/managedFields", fields, cancel)
@@ -81,7 +82,8 @@ internal sealed class KubernetesApi : IDisposable
             ["apiVersion"] = "policy/v1",
             ["kind"] = "Eviction",
             ["metadata"] = new JsonObject { ["name"] = name },
-            // An eviction modifies the pod first, so its resourceVersion cannot be the precondition.
+            // Use the uid as the precondition. The resourceVersion would not match, because an eviction modifies the
+            // pod before deleting it.
             ["deleteOptions"] = new JsonObject
             {
                 ["preconditions"] = new JsonObject { ["uid"] = $"{pod["metadata"]?["uid"]}" },
@@ -93,14 +95,15 @@ internal sealed class KubernetesApi : IDisposable
         }
         catch (HttpRequestException error) when (error.Message.Contains(SeveralBudgets, StringComparison.Ordinal))
         {
-            // No drain can evict these pods either, and Kubernetes' own rolling update ignores budgets.
+            // Delete the pod instead. A drain cannot evict such a pod either, and Kubernetes' own rolling update also
+            // ignores disruption budgets.
             await DeleteAsync(pod, cancel).ConfigureAwait(false);
         }
     }
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>The condition that an object has not changed since it was read.</summary>
+    /// <summary>Builds the precondition that an object has not changed since it was read.</summary>
     private static JsonObject AsSeen(JsonNode seen) =>
         new() { ["resourceVersion"] = $"{seen["metadata"]?["resourceVersion"]}" };
 
@@ -109,8 +112,8 @@ internal sealed class KubernetesApi : IDisposable
     private string PodPath(string name) => $"/api/v1/namespaces/{_namespace}/pods/{name}";
 
     /// <summary>
-    /// Replaces a field, provided that the spec is unchanged. It tests the generation, because the status changes
-    /// constantly.
+    /// Replaces a field of the StatefulSet, provided that its spec is unchanged. The patch tests the generation instead
+    /// of the resourceVersion, which also changes with every status update.
     /// </summary>
     private Task<JsonNode?> ReplaceAsync(JsonNode set, string field, JsonNode value, CancellationToken cancel)
     {
@@ -124,11 +127,13 @@ internal sealed class KubernetesApi : IDisposable
     }
 
     /// <returns>Null if the object does not exist.</returns>
-    /// <exception cref="HttpRequestException">Any other failure.</exception>
+    /// <exception cref="HttpRequestException">The request failed for a reason other than a missing object.</exception>
     private async Task<JsonNode?> SendAsync(HttpMethod method, string path, JsonNode? body, CancellationToken cancel)
     {
         using var request = new HttpRequestMessage(method, path);
-        var token = await File.ReadAllTextAsync($"{Account}/token", cancel).ConfigureAwait(false); // Tokens rotate.
+
+        // Read the token for every request, because Kubernetes rotates it.
+        var token = await File.ReadAllTextAsync($"{Account}/token", cancel).ConfigureAwait(false);
         request.Headers.Authorization = new("Bearer", token.Trim());
         var type = method == HttpMethod.Patch ? "application/json-patch+json" : "application/json";
         request.Content = body is null ? null : new StringContent(body.ToJsonString(), null, type);

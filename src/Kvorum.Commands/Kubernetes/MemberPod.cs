@@ -11,7 +11,7 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
     /// </summary>
     public static readonly TimeSpan OutageMin = TimeSpan.FromMinutes(1);
 
-    /// <summary>Kubernetes rounds times to seconds.</summary>
+    /// <summary>The tolerance for comparing timestamps, which Kubernetes stores in whole seconds.</summary>
     private static readonly TimeSpan Precision = TimeSpan.FromSeconds(1);
 
     public JsonNode Json => json;
@@ -44,7 +44,9 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
     private JsonNode? ReadyCondition =>
         json["status"]?["conditions"]?.AsArray().FirstOrDefault(condition => (string?)condition?["type"] == "Ready");
 
-    /// <summary>The status of the kvorum container. An admission webhook may have added sidecars.</summary>
+    /// <summary>
+    /// The status of the kvorum container. It is found by name, because an admission webhook may have added sidecars.
+    /// </summary>
     private JsonNode? Container =>
         json["status"]?["containerStatuses"]?.AsArray().FirstOrDefault(one => (string?)one?["name"] == "kvorum");
 
@@ -52,7 +54,8 @@ internal sealed class MemberPod(JsonNode json, DateTimeOffset now)
         && now - (DateTimeOffset?)Container?["state"]?["running"]?["startedAt"] < OutageMin;
 
     /// <summary>
-    /// Whether readiness is unchanged since the kubelet's first report, which sets both of the compared times.
+    /// Whether the pod's readiness has never changed. The kubelet's first report sets both the start time and the Ready
+    /// condition's transition time, so the two then still match.
     /// </summary>
     private bool WasNeverReady => (DateTimeOffset?)ReadyCondition?["lastTransitionTime"]
         - (DateTimeOffset?)json["status"]?["startTime"] <= Precision;

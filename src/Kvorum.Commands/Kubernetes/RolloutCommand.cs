@@ -37,7 +37,9 @@ internal static class RolloutCommand
             {
                 var set = await api.GetStatefulSetAsync(name, cancel).ConfigureAwait(false)
                     ?? throw new HttpRequestException($"There is no StatefulSet {name}.");
-                await api.DisownAsync(set, cancel).ConfigureAwait(false); // An earlier attempt may have been cut off.
+
+                // Release the update strategy field, in case an earlier attempt changed it and was then interrupted.
+                await api.DisownAsync(set, cancel).ConfigureAwait(false);
                 var step = RolloutStep.Of(set) ?? await FromPodsAsync(api, set, cancel).ConfigureAwait(false);
                 if (step is RolloutStep.Done && until is not null
                     && until == (string?)set["metadata"]?["annotations"]?[RevisionAnnotation])
@@ -67,7 +69,8 @@ internal static class RolloutCommand
         return RolloutStep.Of(set, pods, TimeProvider.System.GetUtcNow());
     }
 
-    /// <returns>What to log.</returns>
+    /// <summary>Performs a rollout step.</summary>
+    /// <returns>The message to log.</returns>
     private static async Task<string> TakeAsync(
         KubernetesApi api, JsonNode set, RolloutStep step, CancellationToken cancel)
     {

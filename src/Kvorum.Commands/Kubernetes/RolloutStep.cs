@@ -41,7 +41,9 @@ internal abstract record RolloutStep
                 : new Wait("the removal of the restore values, because a restore cannot replace a running cluster");
         }
 
-        // Until a pod is ready on the new template, a pod deleted by another party must return with the old one.
+        // Use OnDelete only while a pod is being replaced, because it makes Kubernetes recreate every deleted pod from
+        // the new template. Until a pod is ready on that template, a pod that something else deletes must return with
+        // the old one.
         var step = Next(set, pods, updated, outdated);
         var isAwaitingPod = updated.Any(pod => pod.IsReady)
             ? pods.Any(pod => pod is null or { IsTerminating: true })
@@ -60,8 +62,8 @@ internal abstract record RolloutStep
         var isOnTrial = (updated.Length > 0 || pods.Any(IsReturning)) && !updated.Any(pod => pod.IsReady);
         var isMajorityReady = pods.Count(pod => pod is { IsReady: true }) > pods.Length / 2;
 
-        // No pod can be ready without a majority. If the outdated pods cannot form one, more pods may get the unproven
-        // template.
+        // Normally no further pod gets the new template until one is ready on it. But no pod can be ready without a
+        // majority, so allow more replacements if the outdated pods cannot form one.
         var mayWidenTrial = updated.Any(pod => pod.HasStarted)
             && (updated.Length > pods.Length / 2 || !outdated.Any(pod => pod.MayWork));
 
@@ -80,7 +82,8 @@ internal abstract record RolloutStep
                 : string.Join(", ", missing));
         }
 
-        // The controller's count can be minutes late while it fails to update adopted pods and backs off.
+        // Also compute availability from the pods. The controller's own count can be minutes late, because it backs off
+        // while it fails to update adopted pods.
         var readyMin = TimeSpan.FromSeconds((int?)set["spec"]?["minReadySeconds"] ?? 0);
         var isAvailable =
             (int?)set["status"]?["replicas"] == pods.Length && pods.All(pod => pod?.Unchanged >= readyMin);
@@ -101,9 +104,9 @@ internal abstract record RolloutStep
         && (int?)set["status"]?["availableReplicas"] == ReplicasOf(set);
 
     /// <summary>
-    /// Whether the template requests a new restore, which would do nothing while the cluster serves. Helm refuses to
-    /// add one, except by a rollback, but 'helm template' cannot see the cluster. Only the end of the arguments is
-    /// compared, because a webhook may have prepended a wrapper.
+    /// Whether the template requests a new restore, which would be skipped because the cluster is serving. The chart
+    /// refuses such a change, but its check does not work in a rollback or with 'helm template', which cannot see the
+    /// cluster. Only the end of the arguments is compared, because a webhook may have prepended a wrapper.
     /// </summary>
     private static bool WouldSkipRestore(JsonNode set, MemberPod serving) =>
         RestoreOf(set["spec"]?["template"]) is { } requested && (RestoreOf(serving.Json) is { } done
@@ -126,7 +129,9 @@ internal abstract record RolloutStep
 
     public sealed record SetStrategy(bool IsOnDelete) : RolloutStep;
 
-    /// <summary>Deletes a pod that the quorum does not need. The disruption budget might refuse an eviction.</summary>
+    /// <summary>
+    /// Deletes a pod that the quorum does not need. It is not evicted, because the disruption budget might refuse that.
+    /// </summary>
     public sealed record Delete(JsonNode Pod) : RolloutStep;
 
     public sealed record Evict(JsonNode Pod) : RolloutStep;

@@ -3,8 +3,8 @@ using System.Text.Json.Nodes;
 namespace Kvorum.Commands.Kubernetes;
 
 /// <summary>
-/// The two update strategies under which the controller deletes no pod. With the chart's partition it creates pods from
-/// the last template on which all were ready, and with OnDelete from the newest.
+/// The two update strategies under which the StatefulSet controller deletes no pod. With the Helm chart's partition, it
+/// recreates pods from the last template on which all pods were ready. With OnDelete, it uses the newest template.
 /// </summary>
 internal static class UpdateStrategy
 {
@@ -16,7 +16,7 @@ internal static class UpdateStrategy
 
     public static bool IsOnDelete(JsonNode set) => (string?)set["spec"]?["updateStrategy"]?["type"] == "OnDelete";
 
-    /// <summary>False while Kubernetes replaces the pods itself.</summary>
+    /// <summary>Whether the update strategy prevents Kubernetes from replacing outdated pods itself.</summary>
     public static bool IsGuarded(JsonNode set) => IsOnDelete(set)
         || (int?)set["spec"]?["updateStrategy"]?["rollingUpdate"]?["partition"] >= RolloutStep.ReplicasOf(set);
 

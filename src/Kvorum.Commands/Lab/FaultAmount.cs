@@ -8,7 +8,9 @@ namespace Kvorum.Commands.Lab;
 
 /// <summary>A fault's numeric argument, such as a delay or a loss rate, with its parser.</summary>
 /// <param name="Name">The argument's name in the help.</param>
-/// <param name="Read">Throws <see cref="FormatException"/> with what was expected.</param>
+/// <param name="Read">
+/// Parses the argument, or throws a <see cref="FormatException"/> that names the expected input.
+/// </param>
 internal sealed record FaultAmount(string Name, string Description, Func<string, double> Read)
 {
     private const long MinuteMilliseconds = 60_000;

@@ -12,7 +12,7 @@ internal static class LabCommand
 
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(1);
 
-    /// <param name="report">'lab report', which belongs to the harness.</param>
+    /// <param name="report">The 'lab report' subcommand. It is passed in because Kvorum.Harness defines it.</param>
     public static Command Create(Command report) => new("lab", "Inject faults into a cluster started with --lab.")
     {
         Status(),

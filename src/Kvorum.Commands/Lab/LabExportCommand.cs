@@ -3,7 +3,7 @@ using Kvorum.Server.Dashboard;
 
 namespace Kvorum.Commands.Lab;
 
-/// <summary>'kvorum lab export': the recorded tours as a static site.</summary>
+/// <summary>'kvorum lab export': writes the dashboard's recorded tours as a static website.</summary>
 internal static class LabExportCommand
 {
     public static Command Create()

@@ -7,7 +7,10 @@ namespace Kvorum.Commands.Lab;
 /// <summary>The options shared by the 'kvorum lab' commands: endpoints, output and fault duration.</summary>
 internal sealed class LabOptions
 {
-    /// <summary>The default endpoints: five nodes of 'kvorum up', because the first may have been killed.</summary>
+    /// <summary>
+    /// The default endpoints: the first five nodes of 'kvorum up'. Several are listed because a lab command may have
+    /// killed the first.
+    /// </summary>
     public const string DefaultEndpoints = "http://127.0.0.1:2379,http://127.0.0.1:2389,http://127.0.0.1:2399,"
         + "http://127.0.0.1:2409,http://127.0.0.1:2419";
 

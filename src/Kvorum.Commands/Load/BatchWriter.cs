@@ -2,7 +2,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Load;
 
-/// <summary>Writes entries in their order, several per transaction.</summary>
+/// <summary>Writes an export's entries to the cluster in file order, several per transaction.</summary>
 internal sealed class BatchWriter(KvorumClient cluster, CancellationToken cancel)
 {
     private const int BatchKeysMax = Kv.Txn.OperationsMax;
@@ -56,8 +56,9 @@ internal sealed class BatchWriter(KvorumClient cluster, CancellationToken cancel
     private static Step PutOf(ExportEntry entry) => Step.Put(entry.Key, entry.Value);
 
     /// <summary>
-    /// Commits a batch, or its halves if the node refuses it. A refused transaction has had no effect. Halving copes
-    /// with a low --max-txn-ops or a repeated key, and finds the entry that lacks a permission or exceeds a quota.
+    /// Commits a batch. If the node refuses it, nothing was written, so each half is committed separately. Splitting
+    /// works around a low --max-txn-ops or a key that occurs twice. It also isolates the entry that lacks a permission
+    /// or exceeds a quota.
     /// </summary>
     private async Task CommitAsync(List<ExportEntry> batch)
     {

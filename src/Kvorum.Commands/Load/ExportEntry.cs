@@ -29,7 +29,7 @@ internal sealed record ExportEntry(long Number, long Line)
 
     public bool IsLeased { get; init; }
 
-    /// <summary>Whether Consul stored a number other than 0 beside the value.</summary>
+    /// <summary>Whether the entry has nonzero Consul flags (a number that Consul stores with each value).</summary>
     public bool HasFlags { get; init; }
 
     /// <summary>Consul's partition and namespace. Keys are unique only within one scope.</summary>
@@ -66,7 +66,7 @@ internal sealed record ExportEntry(long Number, long Line)
         }
         catch (InvalidOperationException)
         {
-            // JsonElement validates a string only when it is read.
+            // JsonElement throws this when a string is read that is not valid Unicode. Parsing does not check that.
             throw entry.Error("expected Unicode text, found other bytes. Save the file as UTF-8.");
         }
     }
@@ -76,10 +76,14 @@ internal sealed record ExportEntry(long Number, long Line)
     private static string TextOf(JsonElement json, string field) =>
         json.TryGetProperty(field, out var value) ? value.ToString() : "";
 
-    /// <summary>Refuses unknown fields, because a misspelt one would silently change the value.</summary>
+    /// <summary>
+    /// Rejects unknown and duplicate fields. Ignoring a misspelt field, such as value_encoding, would silently load a
+    /// wrong value.
+    /// </summary>
     private void CheckFields(JsonElement json, ExportFormat format)
     {
-        // Without this field, the values of a handwritten list would be decoded as base64.
+        // Require "flags" as proof that Consul wrote the array. Otherwise the plain values of a handwritten array would
+        // be decoded as base64.
         if (format is ExportFormat.Consul && !json.TryGetProperty("flags", out _))
         {
             throw Error("expected \"flags\", as 'consul kv export' writes. Put plain text in {\"items\": [...]}.");

@@ -16,13 +16,17 @@ internal sealed class ExportReader(Stream file)
 
     private ExportEntry? _last;
 
-    /// <summary>The format, once the entries have been read.</summary>
+    /// <summary>The detected format. It is valid only after the entries have been read.</summary>
     public ExportFormat Format { get; private set; } = ExportFormat.Etcd;
 
-    /// <summary>Whether a limit cut the export short, once the entries have been read.</summary>
+    /// <summary>
+    /// Whether the export was truncated by a --limit. It is valid only after the entries have been read.
+    /// </summary>
     public bool IsPartial { get; private set; }
 
-    /// <exception cref="BadExportException">The file is malformed. Earlier entries have been returned.</exception>
+    /// <exception cref="BadExportException">
+    /// The file is malformed. This is thrown during enumeration, after the entries before the error.
+    /// </exception>
     public IEnumerable<ExportEntry> Read()
     {
         _last = null;
@@ -35,7 +39,10 @@ internal sealed class ExportReader(Stream file)
         }
     }
 
-    /// <summary>Advances the enumerator, and adds the position to errors that belong to no complete entry.</summary>
+    /// <summary>
+    /// Advances the enumerator. A syntax or encoding error is rethrown with the name of the last valid entry, to locate
+    /// it in the file.
+    /// </summary>
     private bool MoveNext(IEnumerator<ExportEntry> entries)
     {
         try

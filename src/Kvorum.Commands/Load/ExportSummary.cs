@@ -8,12 +8,12 @@ internal sealed class ExportSummary
     /// <summary>The number of entries to write.</summary>
     public long Keys { get; private set; }
 
-    /// <summary>The size of their keys and values.</summary>
+    /// <summary>The total size of the keys and values to write.</summary>
     public long Bytes { get; private set; }
 
     public long SkippedLeased { get; private set; }
 
-    /// <summary>The number of entries whose Consul flags are lost.</summary>
+    /// <summary>The number of entries with Consul flags, which Kvorum does not store.</summary>
     public long DroppedFlags { get; private set; }
 
     public ExportEntry? First { get; private set; }

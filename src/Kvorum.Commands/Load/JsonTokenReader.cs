@@ -6,7 +6,10 @@ namespace Kvorum.Commands.Load;
 /// <summary>Reads JSON of any length from a stream, and holds only one token or value in memory.</summary>
 internal sealed class JsonTokenReader : IDisposable
 {
-    /// <summary>Enough for the largest value of 32 MiB, with each byte escaped as six.</summary>
+    /// <summary>
+    /// The maximum size of one JSON value. It fits the largest stored value (32 MiB), even if every byte is written as
+    /// a six-character escape.
+    /// </summary>
     public const int ValueBytesMax = 256 << 20;
 
     private const int InitialBufferBytes = 64 << 10;
@@ -99,8 +102,8 @@ internal sealed class JsonTokenReader : IDisposable
     }
 
     /// <summary>
-    /// Detects the encoding and skips its byte order mark. JSON begins with ASCII, so without a mark the zero bytes
-    /// identify the encoding.
+    /// Detects the encoding and skips its byte order mark. Without such a mark, the positions of the zero bytes
+    /// identify the encoding, because JSON begins with an ASCII character.
     /// </summary>
     private static Encoding ReadEncoding(Stream file)
     {
@@ -131,7 +134,10 @@ internal sealed class JsonTokenReader : IDisposable
         _state = reader.CurrentState;
     }
 
-    /// <summary>Moves the unread bytes to the front of the buffer, doubles it if it is full, and fills it.</summary>
+    /// <summary>
+    /// Moves the unread bytes to the front of the buffer, and fills the rest from the stream. The buffer is doubled
+    /// first if the unread bytes fill it.
+    /// </summary>
     private void Refill()
     {
         var unread = _buffer.AsSpan(_start.._end);

@@ -16,7 +16,7 @@ internal sealed record LoadOptions
     /// <summary><see cref="Skip"/>, <see cref="Permanent"/>, or null to refuse a file with leased keys.</summary>
     public string? Leased { get; init; }
 
-    /// <summary>Whether to accept a file of etcdctl in which no key has a value.</summary>
+    /// <summary>Whether to accept an etcdctl export in which all values are empty, as with --keys-only.</summary>
     public bool AllowsEmpty { get; init; }
 
     /// <returns>The entry with the key to write, or null if it is skipped.</returns>

@@ -75,7 +75,7 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
             {
                 _ when cancel.IsCancellationRequested => (ExitCode.Interrupted, "Interrupted."),
 
-                // The exit code Unavailable would promise that nothing has changed.
+                // Exit with Failed, because Unavailable means that nothing was changed, and some keys were written.
                 KvorumUnavailableException failure when writer.Written > 0 => (ExitCode.Failed, ErrorText.Of(failure)),
                 KvorumClientException failure => (ExitCode.Of(failure), ErrorText.Of(failure)),
                 BadExportException => (ExitCode.Failed, $"{name} has changed since it was checked: {e.Message}"),

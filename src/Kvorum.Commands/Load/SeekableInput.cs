@@ -27,7 +27,8 @@ internal static class SeekableInput
         var copy = OwnerOnly.Open(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete);
         try
         {
-            // The open handle keeps the content, and no file is left behind even if the process is killed.
+            // Delete the file at once, so that none is left behind if the process is killed. The open handle stays
+            // usable.
             File.Delete(path);
             input.CopyTo(copy);
             return copy;

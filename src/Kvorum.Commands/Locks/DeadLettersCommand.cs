@@ -9,7 +9,10 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>'kvorum dead-letters'. It uses only the queue's keys, so it works with any server.</summary>
+/// <summary>
+/// 'kvorum dead-letters': lists and requeues a queue's dead letters. It only reads and writes the queue's keys, so it
+/// works with any server.
+/// </summary>
 internal static class DeadLettersCommand
 {
     private const int TableCellsMax = 60;
@@ -117,13 +120,13 @@ internal static class DeadLettersCommand
         }
         catch (KvorumRefusedException e) when (e.IsAccessError)
         {
-            // The user may read only the dead letters.
+            // Skip the warning, because the user may have permission to read only the dead letters.
         }
     }
 
     /// <summary>
-    /// Yields the keys of the current dead letters, skipping newer ones. Each page is read at the latest revision,
-    /// because the first may be compacted during a long requeue.
+    /// Yields the keys of the dead letters that exist at the start, and skips those created later. Each page is read at
+    /// the latest revision, because the first page's revision may be compacted during a long requeue.
     /// </summary>
     private static async IAsyncEnumerable<Bytes> AllAsync(
         KvorumClient cluster, QueueKeys keys, [EnumeratorCancellation] CancellationToken cancel)

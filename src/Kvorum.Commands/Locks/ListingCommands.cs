@@ -168,8 +168,8 @@ internal static class ListingCommands
         CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Formats a contender's self-reported identity. Its own timestamp is shown only if the node has none, as after a
-    /// restart.
+    /// Formats the identity that a lock's holder or waiter reported about itself. The client's own timestamp is shown
+    /// only if the node does not know the exact time of the request, as after a restart.
     /// </summary>
     private static string? Claim(Contender contender, string format) => contender.Claim is not { } claim ? null : Shown(
         $"{claim.Account}@{claim.Host} {claim.Process} pid {claim.Pid}"

@@ -6,7 +6,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Locks;
 
-/// <summary>A command that runs while a lock is held, with the terminal of this program.</summary>
+/// <summary>Runs a child process while a lock is held. The child shares this program's terminal.</summary>
 internal static partial class LockedCommand
 {
     private const int SigTerm = 15;

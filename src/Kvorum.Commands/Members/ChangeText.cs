@@ -11,13 +11,13 @@ namespace Kvorum.Commands.Members;
 internal static class ChangeText
 {
     /// <summary>
-    /// Describes a change's result, such as "voters n1, n2, n3 (quorum 2, 1 may fail)"; null if the response has no
-    /// plan.
+    /// Describes the voters after a change, such as "voters n1, n2, n3 (quorum 2, 1 may fail)"; null if the response
+    /// does not contain them.
     /// </summary>
     public static string? Plan(byte[] response) =>
         PlanIn(response) is { } plan ? Voters(plan.VotersAfter, plan.QuorumAfter, plan.FailuresToleratedAfter) : null;
 
-    /// <summary>Whether the node was a voter when the change was asked for.</summary>
+    /// <summary>Whether the node was already a voter before the requested change.</summary>
     public static bool VotedBefore(byte[] response, string node) =>
         PlanIn(response)?.VotersBefore.Contains(node) == true;
 

@@ -55,7 +55,8 @@ internal static class LeaderCommand
 
     private static async Task<RestResponse> MoveAsync(KvorumClient cluster, string? to, CancellationToken cancel)
     {
-        // Without a target, a retry would move the leadership a second time.
+        // A request without a target is never retried, because a retry could move the leadership a second time. Record
+        // the current leader instead, to detect the transfer if the response is lost.
         var former = to is null ? await LeaderAsync(cluster, cancel).ConfigureAwait(false) : null;
         var request = RestRequest.Write(HttpMethod.Post, Path, new JsonObject().WithOptional("to", to));
         var clock = Stopwatch.StartNew();

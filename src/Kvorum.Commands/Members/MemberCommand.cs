@@ -191,7 +191,8 @@ internal static class MemberCommand
     }
 
     /// <summary>
-    /// Returns the wait for a promotion; null if the node was already a voter and no change can be in progress.
+    /// Returns a function that waits until the node is a voter. Returns null if the node was already a voter and no
+    /// membership change can be in progress.
     /// </summary>
     private static Func<Task<byte[]>>? VoterWait(
         MemberWait wait, byte[] response, string node, CancellationToken cancel)

@@ -59,8 +59,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     };
 
     /// <summary>
-    /// Describes the unfinished step of a promotion, or returns null. A node is listed as a voter from the start, but
-    /// is reliable only once the promotion is committed and in its own log, which the commit does not wait for.
+    /// Describes the unfinished step of a promotion; null if it is complete. A node is listed as a voter as soon as the
+    /// change begins. It can be relied on only when the change is committed and also stored in its own log, which can
+    /// happen after the commit.
     /// </summary>
     private async Task<string?> PendingStepAsync(MembersReport report, MemberReport voter, CancellationToken cancel)
     {
@@ -76,7 +77,8 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     }
 
     /// <summary>
-    /// Detects a change in progress on releases up to 0.4, which reveal it only by refusing another, even in a dry run.
+    /// Detects a membership change in progress by attempting a dry-run removal. Releases up to 0.4 reveal such a change
+    /// only by refusing another one.
     /// </summary>
     private async Task<bool> IsLeaderBusyAsync(string member, CancellationToken cancel)
     {

@@ -33,7 +33,7 @@ internal static class PruneCommand
             var removed = Plan(report, unwanted);
             var isDryRun = parsed.GetValue(dryRun);
 
-            // Not an error: a repeated run, and the Helm chart, name nodes that are already gone.
+            // Skip non-members without failing, because repeated runs and the Helm chart name nodes that are gone.
             string[] skipped = [.. unwanted.Except(removed)];
             if (skipped.Length > 0)
             {
@@ -46,7 +46,8 @@ internal static class PruneCommand
                 report = await RemoveAsync(calls, removed, done, cancel).ConfigureAwait(false);
             }
 
-            if (!isDryRun && report.ChangeInProgress is true) // An interrupted run may have begun the last removal.
+            // Wait for a change that is still in progress: an interrupted earlier run may have begun the last removal.
+            if (!isDryRun && report.ChangeInProgress is true)
             {
                 await new MemberWait(calls, WaitLimit).ForRemovalAsync(unwanted[^1], cancel).ConfigureAwait(false);
             }
@@ -60,8 +61,9 @@ internal static class PruneCommand
     }
 
     /// <summary>
-    /// Orders the removals, with failed members first. Each later removal only lowers the margin, so if the remaining
-    /// voters have a quorum, every intermediate membership has one.
+    /// Orders the removals: failed members first, the leader last. Throws if the remaining voters would have no quorum.
+    /// Checking only that final membership is enough, because once the failed members are gone, each removal can only
+    /// reduce the number of failures that the cluster tolerates.
     /// </summary>
     private static string[] Plan(MembersReport report, string[] unwanted)
     {

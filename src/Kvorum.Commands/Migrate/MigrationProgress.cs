@@ -4,7 +4,9 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands.Migrate;
 
-/// <summary>Progress on stderr: a line that is rewritten on a terminal, and elsewhere one line every 10 s.</summary>
+/// <summary>
+/// Shows a migration's progress on stderr. On a terminal it redraws one line; otherwise it prints a line every 10 s.
+/// </summary>
 internal sealed class MigrationProgress : IProgress<SnapshotProgress>, IDisposable
 {
     private static readonly TimeSpan LinePeriod = TimeSpan.FromSeconds(10);

@@ -15,8 +15,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     private const int PageKeys = 2_000;
 
     /// <summary>
-    /// How many times to wait for the source to be quiet. A lease may expire, or a last write arrive, just after the
-    /// clients were stopped.
+    /// How many times the cut-over checks that the source's revision has stopped rising. One check is not enough,
+    /// because a lease may expire or a last write may arrive just after the clients were stopped.
     /// </summary>
     private const int QuietAttemptsMax = 3;
 
@@ -26,7 +26,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
 
     private ulong _sourceId;
 
-    /// <summary>Copies, compares and follows until another run has cut over.</summary>
+    /// <summary>
+    /// Copies the source, compares both clusters, and then replicates the source's changes until another process
+    /// completes the cut-over.
+    /// </summary>
     public async Task FollowAsync(CancellationToken cancel)
     {
         while (true)
@@ -53,7 +56,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>Completes the copy and the comparison, then opens the target if the source is quiet.</summary>
+    /// <summary>
+    /// Completes the copy and the comparison. If the source's revision then stays unchanged for
+    /// <paramref name="quietTime"/>, it opens the target for writes.
+    /// </summary>
     public async Task CutOverAsync(TimeSpan quietTime, CancellationToken cancel)
     {
         var status = await CopyAsync(cancel).ConfigureAwait(false);
@@ -124,7 +130,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         var compacted = snapshot.CompactedRevision;
         status = await SetAsync(MigrationPhase.Copying, compacted, cancel).ConfigureAwait(false);
 
-        // Deletions after the target's revision may be gone from a snapshot that was compacted further.
+        // Give up if a resumed copy gets a snapshot that was compacted beyond the target's revision, because the
+        // snapshot may lack deletions that the target has not received.
         if (status.Revision > 1 && compacted > Math.Max(status.Revision, status.Migration?.Revision ?? 0))
         {
             throw await AbandonAsync(status.Revision, cancel).ConfigureAwait(false);
@@ -150,7 +157,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     {
         var rows = new RowSender(target, (await target.ReadAsync(cancel).ConfigureAwait(false)).Revision, cancel);
 
-        // etcd 3.4 accepts a watch from its compacted revision, but has dropped the deletions of that revision.
+        // Check for compaction before watching. etcd 3.4 accepts a watch from its compacted revision, but omits the
+        // deletions of that revision.
         if (rows.Revision < untilRevision)
         {
             await RequireChangesAfterAsync(rows.Revision, cancel).ConfigureAwait(false);
@@ -192,7 +200,10 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
         }
     }
 
-    /// <summary>Compares once, then shows the lag and follows compactions and users until the cut-over.</summary>
+    /// <summary>
+    /// Compares the clusters once. Until the cut-over, it then shows the replication lag and copies the source's
+    /// compactions, users and roles.
+    /// </summary>
     private async Task MonitorAsync(CancellationToken cancel)
     {
         if ((await target.ReadAsync(cancel).ConfigureAwait(false)).Migration is { Phase: MigrationPhase.Following })
@@ -240,8 +251,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Compares all keys page by page. Each target page bounds the range read from the source, because etcd scans a
-    /// whole range despite a limit.
+    /// Compares all keys page by page. The source is asked only for the key range of the target's page, because etcd
+    /// scans the whole requested range even if a limit is set.
     /// </summary>
     private async Task<long> CompareKeysAsync(long revision, CancellationToken cancel)
     {
@@ -272,8 +283,8 @@ internal sealed class MigrationRun(MigrationSource source, MigrationTarget targe
     }
 
     /// <summary>
-    /// Copies the remaining changes, and compares the key counts to detect a lost deletion. The target has validated
-    /// every other change since the full comparison.
+    /// Copies the remaining changes, and compares the key counts to detect a missed deletion. Counting is enough,
+    /// because the target has validated every other change since the full comparison.
     /// </summary>
     private async Task CatchUpAsync(long revision, CancellationToken cancel)
     {

@@ -38,7 +38,7 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
         }
         catch (KvorumCompactedException)
         {
-            // Only a watch's error includes the compacted revision, so start one below.
+            // The revision is compacted. Start a watch below, because only its error names the compacted revision.
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
@@ -118,8 +118,8 @@ internal sealed class MigrationSource(KvorumClientOptions options) : IDisposable
     public void Dispose() => _client.Dispose();
 
     /// <summary>
-    /// Runs a read on one member, after making it catch up. etcd serves snapshots and lease lists without a quorum, so
-    /// they could be stale.
+    /// Runs a read on a single member, after a linearizable read has brought that member up to date. This is needed
+    /// because etcd serves snapshots and lease lists from local state, which could be stale.
     /// </summary>
     private async Task<T> OnCurrentMemberAsync<T>(Func<KvorumClient, Task<T>> read, CancellationToken cancel)
     {

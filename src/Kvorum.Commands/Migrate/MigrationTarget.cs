@@ -6,10 +6,10 @@ using Kvorum.Server.Rest;
 
 namespace Kvorum.Commands.Migrate;
 
-/// <param name="Migration">Null before the first step.</param>
+/// <param name="Migration">The migration's state; null if no migration has started.</param>
 internal sealed record TargetStatus(ulong Cluster, long Revision, long CompactedRevision, Migration? Migration);
 
-/// <summary>The cluster that a migration fills. It holds all state of the migration.</summary>
+/// <summary>The cluster that a migration copies into. All of the migration's progress is stored there.</summary>
 internal sealed class MigrationTarget(KvorumClient client)
 {
     private const string Route = "/v1/migration";
@@ -39,7 +39,10 @@ internal sealed class MigrationTarget(KvorumClient client)
     public async Task<TargetStatus> ReadAsync(CancellationToken cancel) =>
         StatusOf(await client.SendAsync(StatusRequest, cancel).ConfigureAwait(false));
 
-    /// <summary>Applies a step, unless another run has taken the migration past it.</summary>
+    /// <summary>
+    /// Applies a migration step. A refusal is ignored if another process has already advanced the migration past that
+    /// step.
+    /// </summary>
     /// <exception cref="CommandFailedException">The step was refused, or the migration has failed.</exception>
     public async Task<TargetStatus> ApplyAsync(MigrationCommand step, CancellationToken cancel)
     {

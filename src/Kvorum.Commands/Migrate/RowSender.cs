@@ -3,8 +3,11 @@ using Kvorum.Kv;
 
 namespace Kvorum.Commands.Migrate;
 
-/// <summary>Sends rows to the target in batches of whole revisions, and fills one while another is applied.</summary>
-/// <param name="after">The target's revision.</param>
+/// <summary>
+/// Sends key versions to the target in batches, which never split a revision. The next batch is filled while the target
+/// applies the previous one.
+/// </summary>
+/// <param name="after">The target's current revision, after which the rows begin.</param>
 internal sealed class RowSender(MigrationTarget target, long after, CancellationToken cancel)
 {
     private const int BatchBytes = 512 * 1024;

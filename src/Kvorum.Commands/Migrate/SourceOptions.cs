@@ -6,7 +6,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Migrate;
 
-/// <summary>How to reach a migration's source: the usual connection options, with 'from' in their names.</summary>
+/// <summary>The options for connecting to a migration's source, such as --from and --from-cacert.</summary>
 internal sealed class SourceOptions
 {
     private readonly Option<string?> _urls = Of("--from", "URLS", "Client URLs of the source's members. Required.");

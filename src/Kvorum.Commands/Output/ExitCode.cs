@@ -2,7 +2,7 @@ using Kvorum.Client;
 
 namespace Kvorum.Commands;
 
-/// <summary>The exit codes. Their summaries are the table in docs/cli.md.</summary>
+/// <summary>The program's exit codes. The table in docs/cli.md repeats each constant's summary.</summary>
 internal static class ExitCode
 {
     /// <summary>Success.</summary>
@@ -34,7 +34,7 @@ internal static class ExitCode
     {
         KvorumUnavailableException => Unavailable,
         KvorumOutcomeUnknownException => OutcomeUnknown,
-        KvorumRefusedException { Reason: "NotFound" } => NotFound, // A lease that has ended.
+        KvorumRefusedException { Reason: "NotFound" } => NotFound, // For example, an expired lease.
         _ => Failed,
     };
 }
@@ -42,7 +42,10 @@ internal static class ExitCode
 /// <summary>Invalid arguments or settings. The command has not attempted anything.</summary>
 internal sealed class UsageException(string message, Exception? inner = null) : Exception(message, inner)
 {
-    /// <summary>For malformed stdin: the message without the position and other hints about that input.</summary>
+    /// <summary>
+    /// For a malformed transaction, the message without the position and hints that apply only to stdin. The shell
+    /// shows this shorter form.
+    /// </summary>
     public string? Problem { get; init; }
 }
 

@@ -14,7 +14,8 @@ internal static partial class InheritedSignals
     private const nint Ignore = 1;
 
     /// <summary>
-    /// Resets and unblocks both signals. Call it before using the console or any signal, because .NET checks only once.
+    /// Resets and unblocks SIGINT and SIGTERM. Call it before using the console or registering a signal handler,
+    /// because .NET reads the inherited signal settings only once.
     /// </summary>
     public static void Reset()
     {

@@ -17,7 +17,8 @@ internal static class Interruption
     }
 
     /// <summary>
-    /// Runs work that must delete temporary files, so SIGHUP (a closed terminal) and SIGQUIT also cancel it.
+    /// Runs work that must delete its temporary files when interrupted. Besides SIGINT and SIGTERM, SIGHUP (a closed
+    /// terminal) and SIGQUIT also cancel the work instead of killing the process.
     /// </summary>
     public static Task<int> RunWithCleanupAsync(Func<CancellationToken, Task<int>> work) => RunAsync(async stop =>
     {
@@ -30,7 +31,8 @@ internal static class Interruption
     private static PosixSignalRegistration OnSignal(PosixSignal signal, CancellationTokenSource asked) =>
         PosixSignalRegistration.Create(signal, context =>
         {
-            // A closed terminal sends SIGHUP twice: from the shell and from the kernel.
+            // A second signal kills the process. SIGHUP is exempt, because closing a terminal sends it twice: from the
+            // shell and from the kernel.
             context.Cancel = signal is PosixSignal.SIGHUP || !asked.IsCancellationRequested;
             asked.Cancel();
         });

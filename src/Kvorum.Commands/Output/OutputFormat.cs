@@ -26,8 +26,8 @@ internal static class OutputFormat
     }
 
     /// <summary>
-    /// Replaces -o with --output. Only for a command line that is otherwise invalid: "-o" is also a valid key, value or
-    /// argument of a locked command.
+    /// Replaces -o with --output. Call it only if the command line does not parse otherwise, because "-o" is also a
+    /// valid key, value, or argument for the program that 'kvorum lock' runs.
     /// </summary>
     public static string[] ExpandShortForm(Command command, string[] args)
     {
@@ -44,11 +44,11 @@ internal static class OutputFormat
 
     public static JsonArray ToJson(this IEnumerable<string> items) => items.Select(item => (JsonNode?)item).ToJson();
 
-    /// <summary>An object with one member per name; of equal names, the last wins.</summary>
+    /// <summary>Builds a JSON object with one property per item. If names repeat, the last item wins.</summary>
     public static JsonObject ToJson<T>(this IEnumerable<T> items, Func<T, string> name, Func<T, JsonNode?> value) =>
         new(items.GroupBy(name, (key, same) => KeyValuePair.Create(key, value(same.Last()))));
 
-    /// <summary>Adds a member unless its value is null.</summary>
+    /// <summary>Adds a JSON property, unless its value is null.</summary>
     public static JsonObject WithOptional(this JsonObject json, string name, JsonNode? value)
     {
         if (value is not null)
@@ -65,10 +65,10 @@ internal static class OutputFormat
 
     public static string Document(JsonNode node) => Document(json => node.WriteTo(json));
 
-    /// <summary>One JSON document, indented.</summary>
+    /// <summary>Formats an indented JSON document.</summary>
     public static string Document(Action<Utf8JsonWriter> write) => Text(write, isIndented: true);
 
-    /// <summary>One JSON value on one line, for commands that print as long as they run.</summary>
+    /// <summary>Formats a JSON value on one line, for commands that stream their output, such as 'watch'.</summary>
     public static string Line(JsonNode node) => Text(json => node.WriteTo(json), isIndented: false);
 
     /// <summary>JSON writer options that do not escape HTML-sensitive or ordinary non-ASCII characters.</summary>

@@ -32,8 +32,8 @@ internal sealed class ProgressLine : IDisposable
         !Console.IsErrorRedirected && Environment.GetEnvironmentVariable("TERM") is not "dumb";
 
     /// <summary>Creates a progress bar with an estimate of the remaining time.</summary>
-    /// <param name="what">What is being done.</param>
-    /// <param name="done">How much of it is done, 0 to 1.</param>
+    /// <param name="what">The label before the bar, such as "saving".</param>
+    /// <param name="done">Returns the completed fraction, from 0 to 1.</param>
     /// <param name="detail">Returns optional text to show after the percentage.</param>
     public static ProgressLine Bar(string what, Func<double> done, Func<string>? detail = null)
     {
@@ -85,7 +85,7 @@ internal sealed class ProgressLine : IDisposable
                 return;
             }
 
-            // A line that wraps cannot be rewritten. Some terminals do not say how wide they are.
+            // Truncate the line, because a wrapped line cannot be redrawn. Some terminals do not report their width.
             var width = Console.WindowWidth is > 0 and var columns ? columns : WidthDefault;
             line = line.Length < width ? line : line[..(width - 1)];
             Console.Error.Write("\r" + line.PadRight(_width));

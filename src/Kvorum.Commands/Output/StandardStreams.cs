@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.Commands;
 
-/// <summary>The state of stdin and stdout, without blocking and without changing the terminal's mode.</summary>
+/// <summary>Queries and writes the standard streams directly, without changing the terminal's mode.</summary>
 internal static partial class StandardStreams
 {
     private const int Input = 0;
@@ -19,7 +19,10 @@ internal static partial class StandardStreams
     public static bool IsOutputClosed =>
         OperatingSystem.IsWindows() ? WindowsConsole.IsOutputClosed : (Poll(Output, Wanted) & Broken) != 0;
 
-    /// <summary>Whether stdin is a terminal that this job may read. A background job that tries is stopped.</summary>
+    /// <summary>
+    /// Whether stdin is a terminal and this process is in its foreground. A background job that reads the terminal is
+    /// suspended.
+    /// </summary>
     public static bool OwnsTerminal =>
         OperatingSystem.IsWindows() ? !Console.IsInputRedirected : ForegroundGroup(Input) == OwnGroup();
 
@@ -27,7 +30,10 @@ internal static partial class StandardStreams
     public static bool IsInBackground =>
         !OperatingSystem.IsWindows() && ForegroundGroup(Error) is > 0 and var group && group != OwnGroup();
 
-    /// <summary>POLLERR, POLLHUP and POLLNVAL. macOS reports the last for every device, such as /dev/null.</summary>
+    /// <summary>
+    /// The poll flags of a closed descriptor: POLLERR, POLLHUP and POLLNVAL. POLLNVAL is omitted on macOS, which
+    /// reports it for every device, such as /dev/null.
+    /// </summary>
     private static int Broken => 0x08 | 0x10 | (OperatingSystem.IsMacOS() ? 0 : 0x20);
 
     /// <summary>
@@ -35,8 +41,10 @@ internal static partial class StandardStreams
     /// </summary>
     private static short Wanted => OperatingSystem.IsMacOS() ? Writable : default;
 
-    /// <summary>Consumes the lines typed at the terminal since the last call.</summary>
-    /// <remarks>Console.ReadKey needs a terminal mode that is lost when a job moves to the background.</remarks>
+    /// <summary>Returns whether Enter was pressed since the last call, and discards the typed input.</summary>
+    /// <remarks>
+    /// On Unix it avoids Console.ReadKey, which needs a terminal mode that is lost when a job moves to the background.
+    /// </remarks>
     public static bool WasEnterPressed()
     {
         const int LinesMax = 100;

@@ -5,11 +5,14 @@ internal static class Suggestion
 {
     private const int TypedLengthMax = 64;
 
-    /// <returns>" Did you mean 'get'?", or nothing if no name is close.</returns>
+    /// <returns>A sentence such as " Did you mean 'get'?", or an empty string if no name is similar.</returns>
     public static string For(string typed, IEnumerable<string> names) =>
         Nearest(typed, names) is { } nearest ? $" Did you mean '{nearest}'?" : "";
 
-    /// <returns>Null if no name is close. data_dir and DataDir are both data-dir.</returns>
+    /// <returns>
+    /// The most similar name, or null if none is close. Case, dashes and underscores are ignored, so data_dir and
+    /// DataDir both match data-dir.
+    /// </returns>
     public static string? Nearest(string typed, IEnumerable<string> names)
     {
         var word = typed.TrimStart('-').ToLowerInvariant();
@@ -32,7 +35,9 @@ internal static class Suggestion
         name.TrimStart('-') is { Length: >= 3 } bare && word.Length >= 3
         && (bare.StartsWith(word, StringComparison.Ordinal) || word.StartsWith(bare, StringComparison.Ordinal));
 
-    /// <summary>Edit distance, in which swapping two neighbours counts once (optimal string alignment).</summary>
+    /// <summary>
+    /// Computes the edit distance, in which swapping two adjacent characters is one edit (optimal string alignment).
+    /// </summary>
     private static int Distance(string a, string b)
     {
         var cost = new int[a.Length + 1, b.Length + 1];

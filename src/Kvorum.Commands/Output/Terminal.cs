@@ -3,11 +3,14 @@ using Spectre.Console;
 namespace Kvorum.Commands;
 
 /// <summary>
-/// Consoles that colour and move the cursor on a terminal only, and never with NO_COLOR (no-color.org).
+/// Creates consoles for formatted output. They use colours and cursor movement only on a terminal, and never if
+/// NO_COLOR is set (no-color.org).
 /// </summary>
 internal static class Terminal
 {
-    /// <summary>The width of a pipe, and of a terminal that does not report its size.</summary>
+    /// <summary>
+    /// The width that is assumed for redirected output, and for a terminal that does not report its size.
+    /// </summary>
     public const int WidthUnlimited = 10_000;
 
     public static IAnsiConsole Output() => Create(Console.Out, Console.IsOutputRedirected);

@@ -11,7 +11,10 @@ internal static partial class WindowsConsole
 
     public static Encoding Utf8 { get; } = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
 
-    /// <summary>Whether stdout is a pipe that its reader has closed. Writes to it succeed all the same.</summary>
+    /// <summary>
+    /// Whether stdout is a pipe that its reader has closed. The pipe's state is queried, because console writes to a
+    /// closed pipe report no error.
+    /// </summary>
     public static bool IsOutputClosed
     {
         get

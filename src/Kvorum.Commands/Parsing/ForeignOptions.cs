@@ -1,6 +1,6 @@
 namespace Kvorum.Commands.Parsing;
 
-/// <summary>Options that people know from other tools.</summary>
+/// <summary>The options of etcdctl and other tools, which users may type by habit.</summary>
 internal static class ForeignOptions
 {
     private static readonly string[] EtcdctlGlobal =
@@ -28,12 +28,15 @@ internal static class ForeignOptions
         "--wal-dir", "--write-out", "-d", "-h", "-i", "-l", "-w",
     ];
 
-    /// <returns>etcdctl's options for a command that stores a value; for any other command, all its options.</returns>
+    /// <returns>
+    /// The etcdctl options that a user might pass to this command. Commands that store a value get only those of their
+    /// etcdctl counterpart; other commands get all.
+    /// </returns>
     public static IReadOnlyList<string> EtcdctlFor(string? command) => command switch
     {
         "put" => [.. EtcdctlGlobal, "--ignore-lease", "--ignore-value", "--lease", "--prev-kv"],
         "elect" => [.. EtcdctlGlobal, "--listen", "-l"],
-        "append" => ["-h"], // etcdctl has no such command.
+        "append" => ["-h"], // etcdctl has no 'append' command.
         _ => Etcdctl,
     };
 

@@ -4,30 +4,41 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Parsing;
 
-/// <summary>What a word would be read as, if it is not an option.</summary>
+/// <summary>
+/// The kind of argument that a word fills. It decides whether a word that begins with a dash is accepted, or rejected
+/// as a mistyped option.
+/// </summary>
 internal enum ArgumentRole
 {
-    /// <summary>A name, path or number, or a word that the command has no use for.</summary>
+    /// <summary>A name, path, number or surplus argument. Any word that looks like an option is rejected.</summary>
     Name = 0,
 
-    /// <summary>Generated keys, such as base64url text, may begin with one dash.</summary>
+    /// <summary>A key. It may begin with one dash, as generated keys such as base64url text do.</summary>
     Key = 1,
 
-    /// <summary>Any text, including another program's options.</summary>
+    /// <summary>A value. It may be any text, including another program's options.</summary>
     Value = 2,
 
-    /// <summary>Part of a key, so it may be generated too. Stricter, because any prefix succeeds: 'ls -la'.</summary>
+    /// <summary>
+    /// A key prefix. It may begin with a dash only if it looks generated. The check is stricter than for a key, because
+    /// a mistake such as 'ls -la' would succeed and list nothing.
+    /// </summary>
     Prefix = 3,
 }
 
-/// <summary>Tells a mistyped option from an argument that begins with a dash (docs/cli.md).</summary>
+/// <summary>Distinguishes a mistyped option from an argument that begins with a dash (docs/cli.md).</summary>
 /// <param name="own">The options of the command that was typed.</param>
-/// <param name="command">That command; for a verb of the shell, the command that does the same, if any.</param>
+/// <param name="command">
+/// The typed command. In the shell, this is the equivalent 'kvorum' command, or null if there is none.
+/// </param>
 internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> own, Command? command = null)
 {
     private IReadOnlyList<string> Foreign => ForeignOptions.EtcdctlFor(command?.Name);
 
-    /// <summary>Other commands' options are excluded, so that a new one never makes a script's value invalid.</summary>
+    /// <summary>
+    /// The options that a value may be a typo of: this command's and etcdctl's. Other commands' options are excluded,
+    /// so that adding one never makes a value in an existing script invalid.
+    /// </summary>
     private IEnumerable<string> Related => command is null ? Foreign : OptionsOf(command).Concat(Foreign);
 
     private IEnumerable<string> Known => OptionsUnder(root).Concat(ForeignOptions.Etcdctl);
@@ -35,7 +46,10 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     /// <summary>Returns an option's name without its joined value, which may be a password.</summary>
     public static string NameOf(string word) => word.Split('=', ':')[0];
 
-    /// <summary>Whether an accepted word deserves a warning. PEM and YAML text begin with more dashes.</summary>
+    /// <summary>
+    /// Whether an accepted argument needs a warning, because it begins with exactly two dashes. Three or more are
+    /// normal, as in PEM and YAML text.
+    /// </summary>
     public static bool IsDoubtful(string word) => word is ['-', '-', not '-', ..];
 
     /// <param name="argument">The argument's name in the command's help.</param>
@@ -61,14 +75,14 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
         {
             ArgumentRole.Name => true,
             ArgumentRole.Prefix when !GeneratedShape().IsMatch(name) => true,
-            _ when word == "-o" => false, // Released as a valid key and value.
+            _ when word == "-o" => false, // Released versions accept "-o" as a key or value.
             ArgumentRole.Key when isLong || name.Length == 2 => true,
             _ when word.TrimEnd().Any(char.IsWhiteSpace) => false,
             _ => isLong ? IsNearOption(name) : IsOptionWithOneDash(name),
         };
     }
 
-    /// <summary>Names the unknown option, and what was probably meant.</summary>
+    /// <summary>Builds the error message for an unknown option, with a suggestion if there is one.</summary>
     public string Explain(string word)
     {
         var name = NameOf(word);
@@ -80,12 +94,16 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
             : "";
         return $"Unknown option {UserInputText.Quote(name)}.{advice}";
 
-        // A real option is seldom a typo: neither --keys nor --keys-only means the private key.
+        // A name that exists in another command or in etcdctl is seldom a typo, so require a close match. Exclude --key
+        // (the TLS key), which is not what --keys or --keys-only means.
         bool IsClose(string option) => option != "--key"
             && (Suggestion.IsWithin(1, name, option) || option.StartsWith(name, StringComparison.Ordinal));
     }
 
-    /// <summary>Short names allow fewer edits, because most short words are one edit from some option.</summary>
+    /// <summary>
+    /// Whether a name is within a few edits of a known option. Short names allow fewer edits, because most short words
+    /// are one edit away from some option.
+    /// </summary>
     private bool IsNearOption(string name)
     {
         var (ownEdits, otherEdits) = name.Count(char.IsLetterOrDigit) switch
@@ -100,7 +118,10 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
             || Related.Any(option => Suggestion.IsWithin(otherEdits, name, option));
     }
 
-    /// <summary>etcdctl's options of one word do not count: -name and -debug are ordinary values.</summary>
+    /// <summary>
+    /// Whether a word with one dash is a known short option, or a long option that lacks a dash. etcdctl's long options
+    /// count only if they contain a hyphen, because words such as -name and -debug are ordinary values.
+    /// </summary>
     private bool IsOptionWithOneDash(string name) =>
         name is "-o" or "-ojson" || Foreign.Contains(name is "-wjson" ? "-w" : name)
         || own.Concat(Related.Where(option => option.LastIndexOf('-') > 1))
@@ -112,11 +133,17 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     private static IEnumerable<string> OptionsUnder(Command command) =>
         OptionsOf(command).Concat(command.Subcommands.SelectMany(OptionsUnder));
 
-    /// <summary>One dash, then neither a few flags (-lR) nor a word with an optional number (-ttl60).</summary>
+    /// <summary>
+    /// Matches text that looks like a generated key: one dash and at least five characters. It excludes bundled flags
+    /// (-lR) and a plain word with an optional number (-ttl60).
+    /// </summary>
     [GeneratedRegex(@"\A-(?![A-Za-z][a-z-]*\d*\z)\w[\w.-]{4,}\z")]
     private static partial Regex GeneratedShape();
 
-    /// <summary>Word processors replace hyphens with longer dashes.</summary>
+    /// <summary>
+    /// Matches a word that looks like an option. It also accepts the longer dashes that word processors substitute for
+    /// hyphens.
+    /// </summary>
     [GeneratedRegex(@"\A[-\u2013\u2014\u2212]{1,3}(?:[A-Za-z][\w.-]*|\?)\s*\z")]
     private static partial Regex OptionShape();
 }

@@ -108,7 +108,9 @@ internal static class QuotaCommand
         long? Limit(string option, long? old) => given.GetValueOrDefault(option, old);
     }
 
-    /// <summary>The limits on the command line, by option; null for 'none'.</summary>
+    /// <summary>
+    /// Returns the limits given on the command line, keyed by option name. The value is null for 'none'.
+    /// </summary>
     private static Dictionary<string, long?> LimitsOf(ParseResult parsed, string kind)
     {
         var allowed = (kind == Prefix ? PrefixOptions : UserOptions).Select(option => option.Name).ToList();

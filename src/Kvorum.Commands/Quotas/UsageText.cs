@@ -7,7 +7,7 @@ using Spectre.Console;
 
 namespace Kvorum.Commands.Quotas;
 
-/// <summary>Quotas and usage as a table for people, or as lines with plain numbers for a shell.</summary>
+/// <summary>Formats quotas and usage as a readable table, or as lines with plain numbers for scripts.</summary>
 internal sealed class UsageText(string format)
 {
     private readonly bool _isTable = format == OutputFormat.Table;

@@ -43,7 +43,7 @@ internal static class Amount
             text, needsUnit ? null : 1, millisecondsMin, millisecondsMax,
             $"milliseconds from {millisecondsMin} to {millisecondsMax}, or a duration such as 500ms or 5s");
 
-    /// <summary>A duration in a command's option; a bare number counts seconds, as in a lease's TTL.</summary>
+    /// <summary>Parses a duration in a client command's option. A bare number means seconds.</summary>
     public static TimeSpan CommandDuration(string text, long millisecondsMin, long millisecondsMax) => Time(
         text, Quantity.Second, millisecondsMin, millisecondsMax,
         FormattableString.Invariant(
@@ -80,10 +80,10 @@ internal static class Amount
             : Time(text, Nanosecond, (long)min.TotalMilliseconds, max, $"a duration such as 5s or 1h30m{range}");
     }
 
-    /// <summary>Whole seconds, as a bare number or a duration.</summary>
+    /// <summary>Parses a whole number of seconds, given as a bare number or as a duration such as 5m.</summary>
     public static long Seconds(string text, long min, long max) => Whole(text, Quantity.Second, "seconds", min, max);
 
-    /// <summary>Whole minutes, as a bare number or a duration.</summary>
+    /// <summary>Parses a whole number of minutes, given as a bare number or as a duration such as 2h.</summary>
     public static long Minutes(string text, long min, long max) => Whole(text, Quantity.Minute, "minutes", min, max);
 
     private static long Whole(string text, decimal unit, string name, long min, long max)

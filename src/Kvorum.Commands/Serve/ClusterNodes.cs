@@ -2,7 +2,9 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>The 'nodes' of a settings file: each node's own settings, and the initial cluster that they form.</summary>
+/// <summary>
+/// The 'nodes' section of a settings file, which holds per-node settings. The initial cluster is derived from it.
+/// </summary>
 internal sealed class ClusterNodes(string path, List<string> errors)
 {
     public const string Key = "nodes";
@@ -87,7 +89,7 @@ internal sealed class ClusterNodes(string path, List<string> errors)
         || UserInputText.Clean(own.GetValueOrDefault("initial-cluster-state")?.Text ?? "")
             .Equals("existing", StringComparison.OrdinalIgnoreCase);
 
-    /// <returns>NAME=URL, or null after an error.</returns>
+    /// <returns>The node's NAME=URL entry for --initial-cluster; null if an error was reported.</returns>
     private string? MemberOf(string name, Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> shared)
     {
         var key = own.ContainsKey(Advertised) || shared.ContainsKey(Advertised) ? Advertised : Listening;

@@ -17,7 +17,7 @@ internal static partial class EffectiveSettings
     public const string Hidden = "(hidden)";
 
     /// <summary>Runs the read-only startup checks that need no running node, and lists every setting's value.</summary>
-    /// <param name="settings">Completed settings.</param>
+    /// <param name="settings">The result of <see cref="ServeSettings.Complete"/>.</param>
     /// <exception cref="UsageException">A setting, or a certificate or key that it names, is invalid.</exception>
     public static IReadOnlyList<EffectiveSetting> Of(
         ServeSettings settings, IReadOnlyDictionary<string, GivenSetting> given)

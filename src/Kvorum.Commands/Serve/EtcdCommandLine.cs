@@ -6,7 +6,10 @@ namespace Kvorum.Commands.Serve;
 /// <summary>Translates a command line that was written for etcd into one of 'kvorum serve'.</summary>
 internal static class EtcdCommandLine
 {
-    /// <summary>Hidden flag: the program stands in for etcd, and takes some of its defaults.</summary>
+    /// <summary>
+    /// The name of a hidden flag that marks the program as a replacement for etcd, so that it uses some of etcd's
+    /// defaults.
+    /// </summary>
     public const string AsEtcd = "as-etcd";
 
     /// <summary>The output of 'etcd --version'. Deployment tools parse its first line.</summary>
@@ -16,7 +19,7 @@ internal static class EtcdCommandLine
     /// <summary>Whether the program was started through a link or a copy named etcd.</summary>
     public static bool IsProgramNamedEtcd()
     {
-        // The runtime reports the target of a link; only the kernel has the name as it was typed.
+        // Read argv[0] from /proc, because Environment.ProcessPath resolves a symbolic link and loses its name.
         const string Arguments = "/proc/self/cmdline";
         var path = File.Exists(Arguments)
             ? Encoding.UTF8.GetString(File.ReadAllBytes(Arguments)).Split('\0')[0]
@@ -40,13 +43,14 @@ internal static class EtcdCommandLine
             return [.. start, .. Normalize(settings).SelectMany(flag => flag.Words)];
         }
 
-        // etcd's systemd units pass no arguments.
+        // Treat the command line as etcd's if the program is named etcd or the first word is a node's flag. Without
+        // arguments, look for ETCD_* variables under systemd, because etcd's units pass no arguments.
         var isEtcd = isNamedEtcd || (args is [var first, ..]
             ? NameOf(first) is { } name && !IsObsolete(name)
             : variable(SystemdNotifier.Variable) is not null
                 && EtcdFlagTable.All.Any(flag => variable(flag.Variable) is not null));
 
-        // As in Go, the last of a repeated flag counts.
+        // As in Go's flag package, the last occurrence of a repeated flag wins.
         var words = Normalize(args).GroupBy(flag => flag.Name).SelectMany(same => same.Last().Words);
         return isEtcd ? ["serve", $"--{AsEtcd}", .. words] : args;
     }
@@ -81,8 +85,8 @@ internal static class EtcdCommandLine
     }
 
     /// <summary>
-    /// Whether this is one of etcd's obsolete flags. They never consume the next word, and do not start a node: 'kvorum
-    /// -v' must not.
+    /// Whether this is one of etcd's obsolete flags, such as -v. Such a flag never takes the next word as its value. It
+    /// also does not identify an etcd command line, so that 'kvorum -v' does not start a node.
     /// </summary>
     private static bool IsObsolete(string name) => EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete;
 

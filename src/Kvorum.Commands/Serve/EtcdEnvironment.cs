@@ -10,7 +10,8 @@ internal static class EtcdEnvironment
     public const string Prefix = "ETCD_";
 
     /// <summary>
-    /// The variable in which the container image and the systemd unit repeat KVORUM_DATA_DIR, to mark it as a default.
+    /// The container image and the systemd unit set this variable to the same path as KVORUM_DATA_DIR. Equal values
+    /// show that the path is only a default, which a settings file or ETCD_DATA_DIR may override.
     /// </summary>
     public const string ImageDirectory = "KVORUM_IMAGE_DATA_DIR";
 
@@ -21,7 +22,9 @@ internal static class EtcdEnvironment
         "force-new-cluster",
     ];
 
-    /// <summary>Adds the settings that <paramref name="own"/> lacks.</summary>
+    /// <summary>
+    /// Adds the settings from etcd's variables and file, unless <paramref name="own"/> already has them.
+    /// </summary>
     public static void Merge(
         IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own, bool hasOwnFile,
         ICollection<string> warnings, List<string> errors)
@@ -41,7 +44,8 @@ internal static class EtcdEnvironment
             new SettingsFile(path, isOfEtcd: true, warnings, errors).ReadInto(given, above: own);
         }
 
-        // Use a single warning, because Kubernetes defines many such variables for a service named etcd.
+        // Report all unknown ETCD_* variables in one warning, because Kubernetes defines many of them for a service
+        // named etcd.
         string[] unknown =
         [
             .. environment.Keys.Where(name => name.StartsWith(Prefix, StringComparison.Ordinal))
@@ -64,6 +68,10 @@ internal static class EtcdEnvironment
         }
     }
 
+    /// <summary>
+    /// Lets the settings file's data directory override the container image's default. If the default directory already
+    /// holds a node, it is kept, with a warning.
+    /// </summary>
     /// <param name="named">The data directory that Kvorum's own settings file names.</param>
     public static void PreferDirectoryOfFile(
         string named, IReadOnlyDictionary<string, string> environment, Dictionary<string, GivenSetting> own,
@@ -78,8 +86,8 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Drops identity settings that an etcd configuration file lacks, because etcd ignores flags and variables when it
-    /// has a file.
+    /// Drops the identity settings (name, directories, initial cluster) that come from flags or variables instead of
+    /// etcd's configuration file. etcd also ignores flags and variables when it has a file.
     /// </summary>
     public static void KeepIdentityOfFile(
         Dictionary<string, GivenSetting> given, Dictionary<string, GivenSetting> file, ICollection<string> warnings) =>
@@ -111,8 +119,8 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Ignores ETCD_* identity variables that conflict with the existing node which Kvorum's own settings select. They
-    /// belong to an etcd on the same machine.
+    /// Protects an existing node from ETCD_* variables that are meant for an etcd on the same machine. If Kvorum's own
+    /// settings select a directory with a node, variables that conflict with that node's identity are ignored.
     /// </summary>
     private static void KeepExistingNode(
         Dictionary<string, GivenSetting> own, Dictionary<string, GivenSetting> given, ICollection<string> warnings,
@@ -150,7 +158,8 @@ internal static class EtcdEnvironment
     }
 
     /// <summary>
-    /// Whether an ETCD_* setting is meant for another node, given that the variables do not name this node's directory.
+    /// Whether an ETCD_* setting must be meant for another node. Call it only if those variables do not explicitly
+    /// select this node's data directory.
     /// </summary>
     private static bool IsForAnotherNode(string key, ServeSettings merged) => key switch
     {

@@ -5,13 +5,18 @@ internal enum Treatment
 {
     Honored,
 
-    /// <summary>Accepted with a warning. Never for a flag whose absence would lose data or split a cluster.</summary>
+    /// <summary>
+    /// The flag is accepted with a warning. Never use this if ignoring the flag could lose data or split a cluster.
+    /// </summary>
     Ignored,
 
     Refused,
 }
 
-/// <summary>Flags of etcd that are treated alike: one row of <see cref="EtcdFlagTable"/> and of the manual.</summary>
+/// <summary>
+/// A group of etcd flags that Kvorum treats alike. Each group is one row of <see cref="EtcdFlagTable"/> and of the
+/// manual.
+/// </summary>
 /// <param name="Flags">
 /// The flag names, separated by spaces. An ignored or refused flag ends in '=' if it takes a value.
 /// </param>
@@ -25,15 +30,15 @@ internal sealed record EtcdFlagRow(Treatment Treatment, string Flags, string Not
 
     private static readonly string[] Prefixes = ["", "experimental-"];
 
-    /// <summary>The setting that honored flags stand for, if its name differs.</summary>
+    /// <summary>The Kvorum setting that these flags map to; null if it has the same name as the flag.</summary>
     public string? Setting { get; init; }
 
     /// <summary>The value that matches Kvorum's own behaviour, and is therefore accepted silently.</summary>
     public string? Unless { get; init; }
 
     /// <summary>
-    /// Whether etcd uses the flags only until a member has data. Ignoring them on a first start would split the
-    /// cluster.
+    /// Whether etcd uses these flags only on a member's first start. They are refused on a first start, where ignoring
+    /// them would split the cluster, and only cause a warning later.
     /// </summary>
     public bool IsForFirstStart { get; init; }
 
@@ -68,7 +73,7 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
         }
         catch (FormatException) when (value.IsFromEtcdFile && Row.Treatment is Treatment.Ignored)
         {
-            // The warning below is enough.
+            // Tolerate an invalid value of an ignored flag in etcd's file. It only gets the warning below.
         }
         catch (FormatException e)
         {
@@ -88,7 +93,8 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
     }
 
     /// <summary>
-    /// Normalizes a switch's value. Other values are not validated, because a later etcd may accept more.
+    /// Normalizes a Boolean flag's value to "true" or "false". The values of other flags are not validated, because a
+    /// later etcd may accept more values.
     /// </summary>
     private string Canonical(string text) =>
         HasValue || Row == EtcdFlagTable.Obsolete ? text : SettingText.Boolean(text) ? "true" : "false";

@@ -2,7 +2,9 @@ using static Kvorum.Commands.Serve.Treatment;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Every flag of etcd 3.4 to 3.7. SettingsPageTests writes docs/etcd-flags.md from it.</summary>
+/// <summary>
+/// How Kvorum treats each flag of etcd 3.4 to 3.7. SettingsPageTests generates docs/etcd-flags.md from this table.
+/// </summary>
 internal static class EtcdFlagTable
 {
     public static EtcdFlagRow Obsolete { get; } = new(

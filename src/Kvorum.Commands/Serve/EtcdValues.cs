@@ -28,8 +28,8 @@ internal static class EtcdValues
                 "auto-compaction-retention" => Retention(text, TextOf("auto-compaction-mode")),
                 "log-level" or "log-format" or "tls-max-version" => FailureOf(key, text) is null ? text : null,
 
-                // File templates often set the certificate checks below without TLS. From a flag or variable they are
-                // deliberate, and are never dropped.
+                // The next cases drop client certificate checks if TLS is off, because etcd file templates often set
+                // them anyway. A check from a flag or variable is deliberate, so it is never dropped.
                 _ when !value.IsFromEtcdFile => WithinLimits(key, text),
                 "client-cert-auth" when text == "true" && !HasTls("") => "false",
                 "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
@@ -56,7 +56,7 @@ internal static class EtcdValues
 
         string TextOf(string key) => UserInputText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
 
-        // Without TLS, etcd ignores certificate requirements and serves all clients.
+        // Whether a port has any TLS setting. Without one, etcd ignores certificate checks and serves all clients.
         bool HasTls(string port) => TextOf($"{port}cert-file") != "" || TextOf($"{port}trusted-ca-file") != ""
             || TextOf($"{port}auto-tls") is not ("" or "false");
     }
@@ -81,7 +81,7 @@ internal static class EtcdValues
     {
         ("cors", var origins) => [.. origins.Where(origin => !OptionCheck.IsOrigin(origin))],
 
-        // An empty list would allow every suite.
+        // Drop unknown suites only if a known one remains, because an empty list would allow every suite.
         ("cipher-suites", var suites) when suites.Any(suite => FailureOf(key, suite) is null) =>
             [.. suites.Where(suite => FailureOf(key, suite) is not null)],
         ("auth-token", ["simple", .. var options]) => options,
@@ -117,14 +117,16 @@ internal static class EtcdValues
         }
         catch (FormatException e)
         {
-            return (e as OutOfRangeException)?.Nearest ?? text; // The setting reports any other mistake.
+            // Clamp an out-of-range value. Keep any other invalid value, so that the setting's parser reports it.
+            return (e as OutOfRangeException)?.Nearest ?? text;
         }
     }
 
-    /// <returns>Null for the default, which is what 0 stands for in a generated file.</returns>
+    /// <summary>Clamps an out-of-range number to the nearest allowed value.</summary>
+    /// <returns>Null to use the default. That is the result for 0, which generated files use for "unset".</returns>
     private static string? WithinLimits(string key, string text) =>
         FailureOf(key, text) is not OutOfRangeException range ? text
-        : key == "bcrypt-cost" ? null // As in etcd: the nearest cost would be the weakest or the slowest.
+        : key == "bcrypt-cost" ? null // As in etcd, use the default: clamping gives the weakest or slowest cost.
         : range.Nearest;
 
     private static FormatException? FailureOf(string key, string text)

@@ -9,7 +9,7 @@ internal static class JsonFailure
     /// Whether the log format is JSON. It checks only flags and variables, so that it works when the settings are
     /// invalid.
     /// </summary>
-    /// <param name="args">As <see cref="EtcdCommandLine.Translate"/> returns them.</param>
+    /// <param name="args">The command line after <see cref="EtcdCommandLine.Translate"/>.</param>
     public static bool IsWanted(string[] args, Func<string, string?> variable)
     {
         const string Flag = "--log-format=";

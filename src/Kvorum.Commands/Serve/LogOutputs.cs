@@ -41,7 +41,10 @@ internal static class LogOutputs
         ? bytes => StandardStreams.Write(isError: output is StandardError, bytes)
         : bytes => Append(output, bytes);
 
-    /// <summary>Opens the file for each line, so that it may be renamed or truncated at any time.</summary>
+    /// <summary>
+    /// Appends to a log file. It reopens the file for each line, so that a tool such as logrotate can rename or
+    /// truncate the file at any time.
+    /// </summary>
     private static void Append(string path, byte[] bytes)
     {
         using var file = new FileStream(

@@ -7,8 +7,12 @@ namespace Kvorum.Commands.Serve;
 /// </summary>
 internal static class OtherNodes
 {
-    /// <param name="above">The flags and variables, which the other nodes may have too.</param>
-    /// <param name="inFile">The named node's settings, whose problems are reported anyway.</param>
+    /// <param name="above">
+    /// The flags and variables. Except for addresses, they are assumed to apply to the other nodes too.
+    /// </param>
+    /// <param name="inFile">
+    /// The file's settings for the selected node. Its problems are reported elsewhere, so they are left out here.
+    /// </param>
     public static IEnumerable<string> Problems(
         SettingsFile file, IReadOnlyDictionary<string, GivenSetting> above,
         IReadOnlyDictionary<string, GivenSetting> inFile)

@@ -2,8 +2,9 @@ namespace Kvorum.Commands.Serve;
 
 /// <summary>Ends this process when its parent exits, for any reason.</summary>
 /// <remarks>
-/// The parent holds the other end of our stdin; the kernel closes it even on kill -9. PR_SET_PDEATHSIG would not do: it
-/// follows the parent's <i>thread</i>, and a thread of a pool may end long before its process.
+/// It waits for the end of stdin. The parent holds the other end of that pipe, which the kernel closes even after kill
+/// -9. PR_SET_PDEATHSIG is unsuitable because it fires when the parent's <i>thread</i> exits, and a thread pool thread
+/// may exit long before its process.
 /// </remarks>
 internal static class ParentProcessMonitor
 {

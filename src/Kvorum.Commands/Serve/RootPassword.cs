@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>--root-password-file: a node enables authentication itself, before it serves any client.</summary>
+/// <summary>
+/// Implements --root-password-file, with which a node enables authentication before it serves any client.
+/// </summary>
 internal static class RootPassword
 {
     /// <summary>The longest password that bcrypt supports.</summary>
@@ -22,7 +24,7 @@ internal static class RootPassword
             : throw new FormatException($"a file with a password of at most {BytesMax} bytes");
     }
 
-    /// <summary>Tries until authentication is on, or until it is cancelled.</summary>
+    /// <summary>Enables authentication, retrying until it succeeds or is cancelled.</summary>
     public static async Task EnableAsync(KvorumServer server, string password, ILogger log, CancellationToken cancel)
     {
         using var client = new KvorumClient(InProcessListener.ClientOptions(server.InProcess.ConnectAsync));
@@ -45,7 +47,7 @@ internal static class RootPassword
             }
             catch (Exception e) when (e is KvorumClientException or OperationCanceledException)
             {
-                // The node itself logs that it has no quorum.
+                // Retry without logging, because the node already logs a missing quorum.
             }
 
             await Task.Delay(RetryPause, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -5,7 +5,10 @@ namespace Kvorum.Commands.Serve;
 /// <summary>'kvorum serve': runs one node, configured by flags, environment variables or a file.</summary>
 internal static class ServeCommand
 {
-    /// <summary>A hidden flag that ties a node's lifetime to 'up', which holds the other end of its stdin.</summary>
+    /// <summary>
+    /// A hidden flag that makes a node exit when its stdin closes. 'kvorum up' passes it, so that nodes do not outlive
+    /// it.
+    /// </summary>
     public const string ExitWhenStdinCloses = "--exit-when-stdin-closes";
 
     public static Command Create()

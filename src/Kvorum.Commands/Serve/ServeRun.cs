@@ -21,7 +21,9 @@ internal static class ServeRun
     /// </summary>
     private static readonly TimeSpan RejoinPause = TimeSpan.FromMinutes(1);
 
-    /// <param name="serviceStop">Completes when a service manager asks for the stop, without a signal.</param>
+    /// <param name="serviceStop">
+    /// Completes when the Windows service manager, which sends no signal, requests a stop.
+    /// </param>
     public static async Task<int> RunAsync(
         ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
         Task<string>? serviceStop = null)
@@ -41,7 +43,8 @@ internal static class ServeRun
         ServeSettings settings, IReadOnlyCollection<string> warnings, bool exitWhenStdinCloses,
         Task<string>? serviceStop)
     {
-        FileDescriptors.RaiseLimit(); // Unlike the regular runtime, Native AOT keeps the default limit of 1,024.
+        // Raise the open-file limit. Unlike the regular runtime, Native AOT leaves it at the default of 1,024.
+        FileDescriptors.RaiseLimit();
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = OnSignal(PosixSignal.SIGTERM, "SIGTERM", stop);
         using var interrupt = OnSignal(PosixSignal.SIGINT, "SIGINT", stop);
@@ -61,11 +64,12 @@ internal static class ServeRun
 
         using var traces = TraceExport.Start(settings.Name, log);
 
-        // Under 'up', stdout carries only the node's requests to that parent process.
+        // Under 'kvorum up', the node uses stdout to send lab requests, such as killing a node, to its parent.
         var options = settings.ToServerOptions(exitWhenStdinCloses ? Console.Out.WriteLine : null);
         var systemd = new SystemdNotifier(
             exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
-        // There is no server if a stop was requested while it waited to join.
+        // Run the node, and start it again with an empty directory if its data turns out to be obsolete (--auto-join).
+        // StartAsync returns null if a stop is requested during startup.
         while (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is { } server
             && await RunUntilObsoleteAsync(server, settings, systemd, log, stop.Task).ConfigureAwait(false))
         {
@@ -76,7 +80,10 @@ internal static class ServeRun
         return ExitCode.Done;
     }
 
-    /// <returns>True if the node has stopped because its data is obsolete, and false if it was asked to.</returns>
+    /// <returns>
+    /// True if the node stopped because its data is obsolete, as after its removal from the cluster. False if a stop
+    /// was requested.
+    /// </returns>
     private static async Task<bool> RunUntilObsoleteAsync(
         KvorumServer server, ServeSettings settings, SystemdNotifier systemd, ILogger log, Task<string> stop)
     {
@@ -117,7 +124,10 @@ internal static class ServeRun
         return false;
     }
 
-    /// <returns>The message about a removal while the node ran; null if its data was obsolete at the start.</returns>
+    /// <returns>
+    /// The message to show once the running node is removed from the cluster. Null if the node's data was already
+    /// obsolete at startup.
+    /// </returns>
     private static async Task<string?> RemovalOfAsync(KvorumServer server, CancellationToken cancel) =>
         await server.IsObsoleteAsync(cancel).ConfigureAwait(false) ? null : await server.Removed.ConfigureAwait(false);
 

@@ -92,8 +92,9 @@ internal sealed record ServeSettings
     public IReadOnlyList<string> LogOutputs { get; init; } = [Serve.LogOutputs.StandardError];
 
     /// <summary>
-    /// Applies etcd's defaults: plaintext on any address, and its log format, history and peer URL. etcd's default data
-    /// directory is used if it exists, so that etcd's data is detected.
+    /// Applies etcd's defaults: plaintext is allowed on any address, logs are JSON, all history is kept, and the peer
+    /// URL comes from --initial-cluster. If etcd's default data directory exists, it is used, so that its data is
+    /// detected.
     /// </summary>
     public ServeSettings WithEtcdDefaults(Func<string, bool> isGiven) => this with
     {
@@ -229,8 +230,9 @@ internal sealed record ServeSettings
     }
 
     /// <summary>
-    /// Updates an existing node's stale entry in --initial-cluster. etcd ignores that flag once a node has data, so
-    /// runbooks keep the old entry after a rename or a new peer URL. A listen URL alone never changes the host or port.
+    /// Updates an existing node's outdated entry in --initial-cluster. etcd ignores that flag once a node has data, so
+    /// operators often keep the old entry after a rename or a new peer URL. The entry's host and port change only if
+    /// --initial-advertise-peer-urls is given.
     /// </summary>
     private IReadOnlyList<ClusterMember> UpdateOwnEntry(IReadOnlyList<ClusterMember> cluster, IReadOnlyList<Uri> own)
     {

@@ -16,17 +16,19 @@ internal static class ServeSettingsReader
         "KVORUM_NEW_PASSWORD", EtcdEnvironment.ImageDirectory, ServeSettings.StableLeadershipVariable,
     ];
 
-    /// <param name="flags">Flag name without dashes → text.</param>
+    /// <param name="flags">The value of each flag, keyed by its name without the leading dashes.</param>
     /// <param name="environment">All variables of the process.</param>
     /// <param name="warnings">Receives likely mistakes that do not prevent a start.</param>
-    /// <exception cref="UsageException">One line per wrong setting.</exception>
+    /// <exception cref="UsageException">Settings are invalid. The message has one line for each.</exception>
     public static ServeSettings Read(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
         ICollection<string> warnings) => ReadWithSources(flags, environment, warnings).Settings;
 
     /// <summary>Reads the settings, and also returns the text and source that took precedence for each.</summary>
-    /// <param name="isReview">For 'kvorum config': hides the token, and also checks the file's other nodes.</param>
+    /// <param name="isReview">
+    /// True for 'kvorum config', which hides the cluster token in warnings and also validates the file's other nodes.
+    /// </param>
     public static (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         IReadOnlyDictionary<string, string> flags,
         IReadOnlyDictionary<string, string> environment,
@@ -39,7 +41,7 @@ internal static class ServeSettingsReader
         var isEtcd = flags.ContainsKey(EtcdCommandLine.AsEtcd);
         ReadEnvironment(environment, given, warnings);
 
-        // For etcd, an empty value is the default.
+        // When running as etcd, skip flags with an empty value, which etcd treats as the default.
         foreach (var (name, text) in flags.Where(flag => !(isEtcd && flag.Value.Length == 0)))
         {
             given[EtcdFlagTable.KeyOf(name) ?? name] = new GivenSetting(text, SettingOrigin.Flag);
@@ -125,7 +127,8 @@ internal static class ServeSettingsReader
         {
             if (flag.Name == flag.Key && given.TryGetValue(flag.Key, out var value))
             {
-                // For 'kvorum serve', --config is more likely a mistake for --config-file.
+                // An obsolete flag is only a warning when running as etcd. For 'kvorum serve' it is an error, because
+                // the obsolete --config is probably a mistake for --config-file.
                 var isIdle = flag.Row.IsForFirstStart
                     ? DataPathCheck.HoldsNode(path) || DataPathCheck.EtcdDatabaseIn(path) is not null
                     : isEtcd && flag.Row == EtcdFlagTable.Obsolete;
@@ -141,7 +144,7 @@ internal static class ServeSettingsReader
     {
         foreach (var setting in ServeSettingsTable.All)
         {
-            // An empty variable is how shells and compose files say "not set".
+            // Ignore an empty variable, because shells and Compose files use that for "not set".
             if (environment.TryGetValue(setting.Variable, out var text) && setting.Clean(text).Length > 0)
             {
                 given[setting.Name] = new GivenSetting(text, SettingOrigin.Variable, setting.Variable);
@@ -149,7 +152,8 @@ internal static class ServeSettingsReader
         }
 
         var unknown = environment.Keys
-            .Where(name => UserInputText.Clean(name).Split(' ')[^1] // Also "export KVORUM_NAME".
+            // Use the last word, to also catch a name that mistakenly includes "export ", as from an env file.
+            .Where(name => UserInputText.Clean(name).Split(' ')[^1]
                 .StartsWith("KVORUM_", StringComparison.OrdinalIgnoreCase))
             .Except(ServeSettingsTable.All.Select(setting => setting.Variable))
             .Except(OtherVariables)

@@ -3,8 +3,10 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>One setting: flag --<paramref name="Name"/>, environment KVORUM_NAME, key in the settings file.</summary>
-/// <param name="Name">etcd's flag name without dashes, where etcd has the setting.</param>
+/// <summary>
+/// A node setting. It can be given as a flag (--data-dir), a variable (KVORUM_DATA_DIR) or a key in the settings file.
+/// </summary>
+/// <param name="Name">The flag's name without the leading dashes. It matches etcd's if etcd has the setting.</param>
 /// <param name="ValueName">The value's placeholder in --help.</param>
 /// <param name="Summary">One line for --help.</param>
 /// <param name="DefaultText">The default as --help shows it.</param>

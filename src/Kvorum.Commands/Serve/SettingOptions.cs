@@ -33,11 +33,11 @@ internal sealed class SettingOptions
         }
     }
 
-    /// <exception cref="UsageException">One line per wrong setting.</exception>
+    /// <exception cref="UsageException">Settings are invalid. The message has one line for each.</exception>
     public ServeSettings Read(ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true) =>
         ReadWithSources(parsed, warnings, readsEtcdVariables).Settings;
 
-    /// <exception cref="UsageException">One line per wrong setting.</exception>
+    /// <exception cref="UsageException">Settings are invalid. The message has one line for each.</exception>
     public (ServeSettings Settings, IReadOnlyDictionary<string, GivenSetting> Given) ReadWithSources(
         ParseResult parsed, ICollection<string> warnings, bool readsEtcdVariables = true, bool isReview = false)
     {

@@ -4,13 +4,15 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>A URL has more than a scheme, a host and a port.</summary>
+/// <summary>
+/// Thrown for a URL that has a path, query or user name, where only a scheme, host and port are allowed.
+/// </summary>
 internal sealed class UrlPathException(string expected) : FormatException(expected);
 
 /// <summary>Parses the values of settings. A <see cref="FormatException"/> names the expected input.</summary>
 internal static class SettingText
 {
-    /// <summary>The most URLs or members in one setting.</summary>
+    /// <summary>The maximum number of items, such as URLs or members, in one setting.</summary>
     public const int ListMax = 64;
 
     public static string NotEmpty(string text, string what) =>
@@ -30,13 +32,17 @@ internal static class SettingText
         return [.. parts.Select(Url)];
     }
 
-    /// <summary>A node's own URLs, which may also be Unix sockets or have port 0.</summary>
+    /// <summary>
+    /// Parses the URLs that a node listens on or advertises. They may also be Unix sockets or have port 0.
+    /// </summary>
     public static IReadOnlyList<Uri> OwnUrls(string text) =>
         [.. Split(text, "a comma-separated list of URLs such as http://127.0.0.1:2379").Select(OwnUrl)];
 
     public static IReadOnlyList<string> Words(string text) => Split(text, "a comma-separated list");
 
-    /// <summary>URLs to connect to; HOST:PORT means https if <paramref name="usesTls"/>, else http.</summary>
+    /// <summary>
+    /// Parses URLs to connect to. A bare HOST:PORT gets https if <paramref name="usesTls"/> is set, and http otherwise.
+    /// </summary>
     public static IReadOnlyList<Uri> Endpoints(string text, bool usesTls)
     {
         var parts = Split(text, "a comma-separated list of endpoints such as 127.0.0.1:2379");
@@ -159,7 +165,7 @@ internal static class SettingText
             throw new UrlPathException($"{Expected} and nothing more ({Shown(text)} has a path, query or user)");
         }
 
-        // Uri fills in port 80 or 443 silently; a forgotten port is nearly always a mistake.
+        // Require an explicit port. Uri would silently use 80 or 443, which is almost never intended.
         var hasPort = text.TrimEnd('/').EndsWith($":{url.Port}", StringComparison.Ordinal);
         return hasPort && url.Port >= portMin
             ? url

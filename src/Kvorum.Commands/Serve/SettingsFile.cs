@@ -14,12 +14,14 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     /// <summary>The settings of each node in the file. Set by <see cref="ReadInto"/>.</summary>
     public IReadOnlyList<(string Name, Dictionary<string, GivenSetting> Settings)> Nodes { get; private set; } = [];
 
-    /// <param name="above">The flags and variables, which may name one of the file's nodes.</param>
+    /// <param name="above">
+    /// The settings from flags and variables. A name among them selects one of the file's nodes.
+    /// </param>
     public void ReadInto(Dictionary<string, GivenSetting> given, IReadOnlyDictionary<string, GivenSetting> above)
     {
         try
         {
-            // To etcd, 'nodes' is an unknown key like any other.
+            // The 'nodes' section exists only in Kvorum's own files. In an etcd file it is an unknown key.
             var entries = ReadRoot().Entries.ToLookup(entry => !isOfEtcd && entry.Key == ClusterNodes.Key);
             ReadSettings(entries[false], $"'{path}'", given);
             if (entries[true].Any())
@@ -27,7 +29,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
                 ReadNodes([.. entries[true].Select(entry => entry.Value)], given, above);
             }
         }
-        catch (Exception e) when (e is FormatException or InvalidOperationException) // The latter: a lone surrogate.
+        catch (Exception e) when (e is FormatException or InvalidOperationException) // The latter: invalid UTF-16.
         {
             errors.Add($"--config-file: {e.Message} (file {UserInputText.Quote(path)})");
         }
@@ -40,7 +42,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
     private static bool IsSection(string key) =>
         key is "client-transport-security" or "peer-transport-security" or "socket-options";
 
-    /// <summary>The flag that a key stands for.</summary>
+    /// <summary>Maps a key, such as peer-transport-security.cert-file, to the name of its flag.</summary>
     private static string NameOf(string key) => key.Split('.') switch
     {
         ["socket-options", var name] => $"socket-{name}",
@@ -78,7 +80,7 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         }
         catch (FormatException) when (isOfEtcd)
         {
-            // It may be YAML in braces.
+            // Fall back to YAML, because an etcd file that is not valid JSON may be YAML in flow style.
         }
 
         var yaml = new YamlReader(text);
@@ -142,7 +144,10 @@ internal sealed class SettingsFile(string path, bool isOfEtcd, ICollection<strin
         }
     }
 
-    /// <summary>Puts a section's name before each of its keys. etcd ignores the case of keys.</summary>
+    /// <summary>
+    /// Flattens a section into keys of the form SECTION.KEY. In an etcd file, keys are also lower-cased, because etcd
+    /// ignores their case.
+    /// </summary>
     private IEnumerable<(string Key, SettingsNode Value)> Flatten((string Key, SettingsNode Value) entry)
     {
         var key = Folded(entry.Key);

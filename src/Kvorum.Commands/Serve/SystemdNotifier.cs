@@ -5,14 +5,14 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Commands.Serve;
 
-/// <summary>Reports to the service manager as sd_notify(3) describes; does nothing without one.</summary>
+/// <summary>Reports the node's state to systemd, as sd_notify(3) describes. Does nothing outside systemd.</summary>
 internal sealed class SystemdNotifier(string? socketPath, ILogger log)
 {
     public const string Variable = "NOTIFY_SOCKET";
 
     /// <summary>
-    /// A node without a quorum counts as started after this time. Otherwise systemd would kill the first node of a
-    /// cluster, or the last survivor, while it waits for the others.
+    /// The time after which a node is reported as ready even without a quorum. Otherwise systemd would kill the first
+    /// node of a cluster, or the last survivor, while it waits for the others.
     /// </summary>
     private static readonly TimeSpan QuorumWaitMax = TimeSpan.FromSeconds(10);
 
@@ -29,7 +29,10 @@ internal sealed class SystemdNotifier(string? socketPath, ILogger log)
             _ => Send($"EXTEND_TIMEOUT_USEC={(long)(6 * ExtendInterval).TotalMicroseconds}"), null, ExtendInterval,
             ExtendInterval);
 
-    /// <summary>Reports readiness once the node serves linearizable reads, unless it ends first.</summary>
+    /// <summary>
+    /// Reports readiness once the node serves linearizable reads, or after <c>QuorumWaitMax</c> without a quorum.
+    /// Reports nothing if <paramref name="ended"/> completes first.
+    /// </summary>
     public async Task ReportReadyAsync(KvorumServer server, Task ended)
     {
         if (socketPath is null)

@@ -79,7 +79,7 @@ internal static partial class TlsSettings
 
     private static TlsCipherSuite CipherSuite(string text)
     {
-        // Go also knows the ChaCha20 suites without the name of their hash.
+        // Go also accepts the ChaCha20 suites without the _SHA256 suffix, so add it.
         var name = text.ToUpperInvariant();
         name += name.EndsWith("_POLY1305", StringComparison.Ordinal) ? "_SHA256" : "";
         return GoSuite().IsMatch(name) && Enum.TryParse<TlsCipherSuite>(name, out var suite)

@@ -10,7 +10,8 @@ using OpenTelemetry.Trace;
 namespace Kvorum.Commands.Serve;
 
 /// <summary>
-/// Exports a node's spans over OTLP. Requests only add to the SDK's bounded queue, which drops spans when it is full.
+/// Exports a node's trace spans over OTLP. Requests never wait for the export: their spans go into the SDK's bounded
+/// queue, which drops spans when it is full.
 /// </summary>
 internal sealed class TraceExport : IDisposable
 {

@@ -6,8 +6,8 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Serve;
 
 /// <summary>
-/// Reads the trace export settings from the standard OTEL_* variables. The SDK would ignore an invalid value and export
-/// to localhost, and its trace exporter does not read the OTEL_EXPORTER_OTLP_TRACES_* variables.
+/// Reads the trace export settings from the standard OTEL_* variables. This is not left to the OpenTelemetry SDK, which
+/// would ignore an invalid value and export to localhost, and does not read the OTEL_EXPORTER_OTLP_TRACES_* variables.
 /// </summary>
 /// <param name="Endpoint">The collector's URL, which for HTTP includes the path.</param>
 internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers, int? TimeoutMilliseconds)
@@ -27,8 +27,10 @@ internal sealed record TraceSettings(Uri Endpoint, bool IsHttp, string? Headers,
         UriComponents.SchemeAndServer | UriComponents.Path, UriFormat.UriEscaped);
 
     /// <returns>Null if traces are not to be exported.</returns>
-    /// <exception cref="FormatException">A value is wrong; the message names its variable.</exception>
-    /// <exception cref="ArgumentException">A file is wrong; the message names its variable.</exception>
+    /// <exception cref="FormatException">A value is invalid; the message names its variable.</exception>
+    /// <exception cref="ArgumentException">
+    /// A certificate or key file is invalid; the message names its variable.
+    /// </exception>
     public static TraceSettings? Read(Func<string, string?> environment)
     {
         var exporters = Value(Exporter)?.ToLowerInvariant().Split(',', StringSplitOptions.TrimEntries);

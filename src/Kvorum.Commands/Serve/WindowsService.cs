@@ -6,7 +6,9 @@ using Microsoft.Extensions.Hosting.WindowsServices;
 namespace Kvorum.Commands.Serve;
 
 /// <summary>Runs 'serve' under the service control manager of Windows.</summary>
-/// <param name="serve">Runs the node until the task names a reason to stop, and returns the exit code.</param>
+/// <param name="serve">
+/// Runs the node and returns the exit code. Its argument completes, with the reason, when the node must stop.
+/// </param>
 [SupportedOSPlatform("windows")]
 internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : ServiceBase
 {
@@ -66,7 +68,8 @@ internal sealed class WindowsService(Func<Task<string>, Task<int>> serve) : Serv
         }
         finally
         {
-            // Exit without reporting a stop, so that the service manager applies its recovery actions.
+            // If no stop was requested, exit without reporting a clean stop, so that the service manager applies its
+            // recovery actions.
             if (!_stop.Task.IsCompleted)
             {
                 Environment.Exit(ExitCode);

@@ -22,7 +22,7 @@ internal sealed class YamlReader(string text)
     public bool HasMore { get; private set; }
 
     /// <returns>The first document; null if there is none.</returns>
-    /// <exception cref="FormatException">The message names the line.</exception>
+    /// <exception cref="FormatException">The YAML is invalid; the message names the line.</exception>
     public SettingsNode? ReadDocument()
     {
         try

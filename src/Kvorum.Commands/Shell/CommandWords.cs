@@ -10,8 +10,9 @@ namespace Kvorum.Commands.Shell;
 internal readonly record struct CommandWord(string Text, int Start, int End, bool IsQuoted);
 
 /// <summary>
-/// A shell line split into words. A word ends at white space unless it starts with a quote or a bracket. JSON extends
-/// to its closing bracket and is kept verbatim. A quote inside a word, as in it's, is an ordinary character.
+/// A shell line split into words. White space separates words, except inside quotes or brackets that open a word. A
+/// word that starts with a bracket is treated as JSON and kept verbatim. A quote inside a word, as in it's, is an
+/// ordinary character.
 /// </summary>
 /// <param name="Problem">The syntax error to show to the user; null if there is none.</param>
 internal sealed record CommandWords(IReadOnlyList<CommandWord> Words, string? Problem)

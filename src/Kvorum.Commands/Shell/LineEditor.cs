@@ -35,7 +35,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
     /// </summary>
     public const int CharactersMax = 20_000;
 
-    private int _entry = history.Count; // The index after the last history entry means the new line.
+    private int _entry = history.Count; // The history entry being edited. An index of history.Count means the new line.
     private int _tooLongEntry = -1;
     private string _draft = "";
     private string _cut = "";
@@ -230,7 +230,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         Cursor = start;
         if (Text.Length == 0)
         {
-            _tooLongEntry = -1; // An emptied line counts as a new one.
+            _tooLongEntry = -1; // Clear the too-long state, because the user has emptied the line.
         }
     }
 
@@ -248,7 +248,8 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
 
         if (_tooLongEntry != history.Count)
         {
-            _tooLongEntry = -1; // Edits to a recalled line are discarded when it is left.
+            // Clear a history entry's too-long state, because moving to another entry discards its edits.
+            _tooLongEntry = -1;
         }
 
         _entry = entry;

@@ -38,7 +38,7 @@ internal sealed class LineView
     public string Leave()
     {
         _cursorRow = 0;
-        return _isAtNewRow ? "" : "\r\n"; // A full last row has already wrapped.
+        return _isAtNewRow ? "" : "\r\n"; // If the last row was full, the cursor is already on a new row.
     }
 
     /// <summary>Returns the output that clears the screen and moves the cursor to the top.</summary>

@@ -9,7 +9,8 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
     private const int LineLengthMax = 8 * 1024 * 1024;
 
     /// <summary>
-    /// The replacement for undecodable bytes. Unlike U+FFFD, it is a noncharacter, which valid text lacks.
+    /// The character that replaces undecodable bytes, so that they can be detected. The usual U+FFFD can occur in valid
+    /// text, whereas U+FFFF is a noncharacter.
     /// </summary>
     private const char Invalid = '\uFFFF';
 
@@ -18,7 +19,7 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
 
     private int _number = 1;
 
-    /// <summary>The next line, empty for a comment; null after the last.</summary>
+    /// <summary>Reads the next line. Returns an empty string for a comment, and null at the end of the input.</summary>
     /// <exception cref="UsageException">The line is too long or has the wrong encoding.</exception>
     public string? ReadLine()
     {
@@ -56,8 +57,8 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
     public void Dispose() => _reader.Dispose();
 
     /// <summary>
-    /// Trims a line, or empties a comment. It also removes a byte order mark, which concatenated files have on later
-    /// lines.
+    /// Trims a line, and returns an empty string for a comment. It also removes a byte order mark, which can start any
+    /// line if files were concatenated.
     /// </summary>
     private static string CommandOf(StringBuilder line)
     {

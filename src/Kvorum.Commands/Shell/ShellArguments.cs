@@ -3,7 +3,10 @@ using Kvorum.Commands.Parsing;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>Checks the words after a shell command as the command line does. A quoted word is no option.</summary>
+/// <summary>
+/// Validates a shell command's arguments by the same rules as the command line. A quoted word is never treated as an
+/// option.
+/// </summary>
 internal static class ShellArguments
 {
     /// <returns>The arguments, and the result of <see cref="ShellVerb.TakeOption"/>.</returns>
@@ -12,7 +15,7 @@ internal static class ShellArguments
         Command root, ShellVerb verb, List<CommandWord> words, Action<string> warn)
     {
         string? option = null;
-        if (verb.Name != "txn") // Its operations have their own parser.
+        if (verb.Name != "txn") // Skip 'txn', whose arguments have their own parser.
         {
             words = QuoteAfterDoubleDash(verb, words);
             option = verb.TakeOption(words);
@@ -24,7 +27,10 @@ internal static class ShellArguments
             : ([.. words], option);
     }
 
-    /// <summary>A "--" that is needed as an argument remains one.</summary>
+    /// <summary>
+    /// Removes a "--" separator and marks the words after it as quoted, so that they are not read as options. "--"
+    /// stays an ordinary argument if it is the last word, or if there are no surplus arguments.
+    /// </summary>
     private static List<CommandWord> QuoteAfterDoubleDash(ShellVerb verb, List<CommandWord> words)
     {
         var at = words.FindIndex(word => word is { Text: "--", IsQuoted: false });

@@ -16,7 +16,9 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     /// </summary>
     private static readonly TimeSpan AskMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long the node chosen by 'use' may take before the others are asked.</summary>
+    /// <summary>
+    /// The timeout for requests to one specific node, such as the node that the 'use' command selected.
+    /// </summary>
     private static readonly TimeSpan UsedNodeMax = TimeSpan.FromSeconds(3);
 
     private readonly IReadOnlyList<Uri> _given = options.Endpoints(parsed);
@@ -27,7 +29,7 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     /// <summary>The result of the latest discovery.</summary>
     public ClusterView View { get; private set; } = new([], null);
 
-    /// <summary>The node all calls go to; null for any.</summary>
+    /// <summary>The name of the node that the 'use' command selected for all calls; null for any node.</summary>
     public string? Used { get; private set; }
 
     /// <summary>Fetches the status of all nodes, and records newly discovered endpoints.</summary>
@@ -71,8 +73,8 @@ internal sealed class ShellCluster(ClientOptions options, ParseResult parsed) : 
     }
 
     /// <summary>
-    /// Makes a call. If it fails as unavailable, which guarantees that it had no effect, it is retried on all nodes
-    /// instead of the selected one, and then on newly discovered nodes.
+    /// Makes a call with failover. It tries the node selected by 'use', then all known nodes, and then newly discovered
+    /// ones. It retries only after an "unavailable" error, which guarantees that the call had no effect.
     /// </summary>
     public async Task<T> CallAsync<T>(Func<KvorumClient, Task<T>> call, CancellationToken cancel)
     {

@@ -5,7 +5,7 @@ using Kvorum.Commands.Serve;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>The shell's 'lease', with the verbs and the output of 'kvorum lease'.</summary>
+/// <summary>The shell's 'lease' command, which has the same subcommands and output as 'kvorum lease'.</summary>
 internal static class ShellLeases
 {
     public static async Task<int> RunAsync(KvorumClient client, string[] words, CancellationToken cancel)

@@ -12,12 +12,16 @@ internal sealed class ShellLocks(ShellCluster cluster) : IAsyncDisposable
 
     private readonly Dictionary<string, (HeldLock Lock, CancellationTokenRegistration Warning)> _held = [];
 
-    /// <summary>A separate client for the locks, because the shell replaces its own when it discovers nodes.</summary>
+    /// <summary>
+    /// A separate client for the locks, because the shell disposes and replaces its main client when it discovers new
+    /// nodes.
+    /// </summary>
     private KvorumClient? _client;
 
     public async Task<int> LockAsync(string name, CancellationToken cancel)
     {
-        if (LockVerbs.IsList(name) && !Console.IsInputRedirected) // In a script it is a lock's name.
+        // At the prompt, 'lock list' lists the locks. In a script, it takes a lock named "list".
+        if (LockVerbs.IsList(name) && !Console.IsInputRedirected)
         {
             _client ??= cluster.Open();
             return await ListingCommands.LocksAsync(_client, new(""), OutputFormat.Table, cancel).ConfigureAwait(false);

@@ -209,7 +209,8 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
     }
 
     /// <summary>
-    /// Prints changes until Ctrl-C. It ignores 'use NODE', because a watch fails over between nodes itself.
+    /// Prints changes until Ctrl-C. It ignores the node selected by 'use', because a watch fails over between nodes
+    /// itself.
     /// </summary>
     private async Task<int> WatchAsync(string prefix, CancellationToken cancel)
     {
@@ -241,7 +242,7 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
         }
         catch (OperationCanceledException) when (cancel.IsCancellationRequested)
         {
-            // Ctrl-C is how a watch ends.
+            // Ctrl-C is the normal way to stop a watch, so it is not an error.
         }
 
         return ExitCode.Done;
@@ -311,7 +312,10 @@ internal sealed class ShellSession(ShellCluster cluster, ShellLocks locks, Comma
         return ExitCode.Done;
     }
 
-    /// <summary>Reports a missing key on stdout, because it is a result. Scripts can check the exit code.</summary>
+    /// <summary>
+    /// Reports a missing key on stdout, because that is a result and not an error. Scripts can detect it by the exit
+    /// code.
+    /// </summary>
     private static int Missing(string key)
     {
         Console.WriteLine($"Key {Shown(key)} not found in store");

@@ -3,7 +3,10 @@ using Kvorum.Commands.Transactions;
 
 namespace Kvorum.Commands.Shell;
 
-/// <summary>A transaction on one line: JSON, or the lines of 'kvorum txn' joined by if, and, then and else.</summary>
+/// <summary>
+/// Parses the shell's one-line transactions. They are either JSON, or the conditions and operations of 'kvorum txn'
+/// joined by the keywords 'if', 'and', 'then' and 'else'.
+/// </summary>
 internal static class ShellTxn
 {
     /// <exception cref="UsageException">The transaction is malformed.</exception>

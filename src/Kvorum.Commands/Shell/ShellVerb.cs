@@ -174,7 +174,7 @@ internal sealed record ShellVerb(string Name, string Arguments, int ArgumentsMin
             + $"{Environment.NewLine}Tip: {Usage}, such as: {Examples[^1]}.{tip}";
     }
 
-    /// <summary>What 'help COMMAND' prints.</summary>
+    /// <summary>Returns the text that 'help COMMAND' prints.</summary>
     public string Explanation()
     {
         string[] also = Aliases.Count > 0 ? [$"Also: {string.Join(", ", Aliases)}"] : [];

@@ -8,12 +8,12 @@ namespace Kvorum.Commands.Shell;
 internal sealed record NodeCopy(string Node, KeyPage? Page, string? Problem = null);
 
 /// <summary>One key and its value on each node.</summary>
-/// <param name="Values">By node, in the order of the copies; null where there is no such key.</param>
+/// <param name="Values">The value on each node that responded; null where a node lacks the key.</param>
 internal sealed record DumpRow(Bytes Key, IReadOnlyList<Bytes?> Values, bool Differs);
 
 /// <summary>A side-by-side comparison of the nodes' local keys, for 'dump'.</summary>
 /// <param name="Copies">The copies of the nodes that responded.</param>
-/// <param name="HasMore">There are keys after the last row.</param>
+/// <param name="HasMore">Whether the limit cut off further keys after the last row.</param>
 internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<DumpRow> Rows, bool HasMore)
 {
     public static StoreDump Of(IEnumerable<NodeCopy> copies)
@@ -21,7 +21,7 @@ internal sealed record StoreDump(IReadOnlyList<NodeCopy> Copies, IReadOnlyList<D
         NodeCopy[] found = [.. copies.Where(copy => copy.Page is not null)];
         KeyPage[] pages = [.. found.Select(copy => copy.Page).OfType<KeyPage>()];
 
-        // Compare only up to the lowest last key of the truncated pages, because later keys are unknown there.
+        // Stop at the lowest last key of any truncated page, because that node's later keys were not read.
         var cut = pages.Where(page => page is { HasMore: true, Items.Count: > 0 });
         Bytes[] ends = [.. cut.Select(page => page.Items[^1].Key)];
         var values = new SortedDictionary<Bytes, Bytes?[]>();

@@ -7,7 +7,10 @@ namespace Kvorum.Commands.Shell;
 internal sealed class TerminalInput(
     History history, Func<ShellCompletion, IReadOnlyList<string>> complete)
 {
-    /// <summary>The EOT character. A typed Ctrl-D is different: it also has a <see cref="ConsoleKey"/>.</summary>
+    /// <summary>
+    /// The EOT character, which a closed terminal yields. A typed Ctrl-D has the same character, but also has a
+    /// <see cref="ConsoleKey"/>.
+    /// </summary>
     private const char EndOfInput = '\u0004';
 
     /// <summary>Enables bracketed paste, so that a pasted Tab is inserted and does not start completion.</summary>
@@ -48,7 +51,7 @@ internal sealed class TerminalInput(
         {
             while (true)
             {
-                // Pasted text is drawn once, not letter by letter.
+                // Redraw only when no input is pending, so that pasted text is drawn once instead of per character.
                 if (!Console.KeyAvailable)
                 {
                     Draw(prompt, editor, editor.Cursor);
@@ -57,7 +60,7 @@ internal sealed class TerminalInput(
                 var key = Console.ReadKey(intercept: true);
                 if (key is { Key: ConsoleKey.None, KeyChar: '\0' or EndOfInput })
                 {
-                    return null; // The runtime returns this forever once the terminal is closed.
+                    return null; // The terminal is closed: the runtime would return this empty key forever.
                 }
 
                 if (key.Key is ConsoleKey.Escape && Console.KeyAvailable)
@@ -101,7 +104,9 @@ internal sealed class TerminalInput(
         finally
         {
             Console.Write(DisableBracketedPaste);
-            Console.TreatControlCAsInput = false; // While a command runs, Ctrl-C ends it.
+
+            // Make Ctrl-C a signal again, so that it can cancel the command that runs next.
+            Console.TreatControlCAsInput = false;
         }
     }
 

@@ -25,7 +25,7 @@ internal sealed record JsonValue(
             reader.Read(); // Throws if more text follows the value.
             return value;
         }
-        catch (InvalidOperationException) // Invalid Unicode, such as an unpaired surrogate escape.
+        catch (InvalidOperationException) // The reader throws this for invalid Unicode, such as a lone surrogate.
         {
             throw SyntaxError(json, (int)reader.TokenStartIndex, "valid Unicode", "an unpaired surrogate");
         }
@@ -42,7 +42,7 @@ internal sealed record JsonValue(
         }
     }
 
-    /// <summary>The member of that name; null when there is none.</summary>
+    /// <summary>Returns the object member with the given name; null if there is none.</summary>
     public JsonValue? Find(string name) => Members.FirstOrDefault(member => member.Name == name).Value;
 
     /// <summary>Throws unless this is an object that has only these members, each at most once.</summary>

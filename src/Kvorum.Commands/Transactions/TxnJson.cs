@@ -5,7 +5,8 @@ using Kvorum.Commands.Keys;
 namespace Kvorum.Commands.Transactions;
 
 /// <summary>
-/// Parses a transaction in the format of POST /v1/txn (docs/http-api.md), without "append" and with leases.
+/// Parses a transaction in the JSON format of POST /v1/txn (docs/http-api.md). Unlike that route, it supports leases
+/// and does not support "append".
 /// </summary>
 internal static class TxnJson
 {

@@ -5,8 +5,9 @@ using Kvorum.Client;
 namespace Kvorum.Commands.Undo;
 
 /// <summary>
-/// Finds the items of lists and queues that would be out of order after an undo: a recreated item goes to the end, so
-/// all that followed it must move too. Only keys of a known form count, because a move is visible to watchers.
+/// Finds the items of lists and queues that an undo would leave out of order. Items are ordered by revision, so a
+/// recreated item goes to the end, and all items that followed it must be rewritten (moved) too. Only keys that look
+/// like such items are moved, because watchers see each move.
 /// </summary>
 internal sealed partial class ItemOrder
 {
@@ -18,7 +19,9 @@ internal sealed partial class ItemOrder
     /// <summary>For each collection, the past position of the first item that must be recreated or moved.</summary>
     private readonly Dictionary<Bytes, ListPosition> _firstDisplaced = [];
 
-    /// <summary>Whether the key is one of etcd's Queue recipe, which ends in the Unix time in nanoseconds.</summary>
+    /// <summary>
+    /// Whether the key looks like an item of etcd's Queue recipe, whose keys end in the Unix time in nanoseconds.
+    /// </summary>
     public static bool IsOfEtcd(Bytes key) => EtcdItem().IsMatch(NameOf(key));
 
     /// <summary>
@@ -28,14 +31,20 @@ internal sealed partial class ItemOrder
     public static ListPosition ListPositionOf(KeyValue item) =>
         IsOfEtcd(item.Key) ? new(item.ModRevision, 0) : ItemKeys.PositionOf(item);
 
-    /// <summary>Returns an item's index among those created in one revision; 0 for other keys.</summary>
+    /// <summary>
+    /// Returns a Kvorum item's index among the items created in the same revision, which is encoded in its key. Returns
+    /// 0 for other keys.
+    /// </summary>
     public static int IndexOf(Bytes key)
     {
         var name = NameOf(key);
         return KvorumItem().IsMatch(name) ? Convert.ToInt32(name[^4..], 16) : 0;
     }
 
-    /// <summary>The key that exists while a consumer works on this item of a queue; null for other keys.</summary>
+    /// <summary>
+    /// Returns the marker key that exists while a consumer processes this queue item; null if the key is not a queue
+    /// item.
+    /// </summary>
     public static Bytes? TakenKeyOf(Bytes key)
     {
         var folder = key.Span[..(key.Span.LastIndexOf((byte)'/') + 1)];
@@ -57,12 +66,15 @@ internal sealed partial class ItemOrder
             _items[collection.ToArray()] = items;
         }
 
-        // Ordinary ids look like the keys of etcd's queue, so there only a missing item displaces others.
+        // For keys that look like etcd queue items, keep the past position, so that only a missing key causes moves.
+        // Such keys may just be ordinary numeric ids.
         items.Add((ListPositionOf(then), now is null ? null : ListPositionOf(IsOfEtcd(then.Key) ? then : now)));
     }
 
-    /// <summary>Finds each collection's first displaced item. Call it after the last <see cref="Add"/>.</summary>
-    /// <returns>Whether any item is out of order or follows one that is.</returns>
+    /// <summary>
+    /// Finds the first missing or out-of-order item of each collection. Call it after the last <see cref="Add"/>.
+    /// </summary>
+    /// <returns>Whether any collection has such an item.</returns>
     public bool FindDisplaced()
     {
         foreach (var (collection, items) in _items)
@@ -83,8 +95,8 @@ internal sealed partial class ItemOrder
         && _firstDisplaced.TryGetValue(collection, out var first) && ListPositionOf(then) >= first;
 
     /// <returns>
-    /// The prefix of the item's collection; null for other keys. Keys with a lease, such as the markers of taken items,
-    /// are never moved.
+    /// The key prefix of the item's list or queue. Null if the key is not an item or has a lease, because leased keys
+    /// (such as the markers of items in progress) are never moved.
     /// </returns>
     private static Bytes? CollectionOf(KeyValue then, KeyValue? now)
     {

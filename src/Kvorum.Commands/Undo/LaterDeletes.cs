@@ -3,8 +3,9 @@ using Kvorum.Client;
 namespace Kvorum.Commands.Undo;
 
 /// <summary>
-/// The keys deleted since the preview. A key that was created and deleted again looks untouched to a comparison, so
-/// only a watch can tell that recreating it would overwrite a later write.
+/// Watches for keys that are deleted after an undo's preview. If another client creates and deletes a key in that time,
+/// the undo must not recreate it. A transaction's compare cannot detect this, because the key is missing both before
+/// and after.
 /// </summary>
 internal sealed class LaterDeletes : IAsyncDisposable
 {
@@ -20,7 +21,9 @@ internal sealed class LaterDeletes : IAsyncDisposable
     private Task<bool>? _next;
     private long _revision;
 
-    /// <param name="matters">Only these keys are remembered, so memory is bounded by the plan's size.</param>
+    /// <param name="matters">
+    /// Selects the keys to record, so that memory use is bounded by the number of keys to undo.
+    /// </param>
     public LaterDeletes(KvorumClient cluster, KeyRange range, long previewed, Func<Bytes, bool> matters)
     {
         _cluster = cluster;
@@ -30,10 +33,14 @@ internal sealed class LaterDeletes : IAsyncDisposable
         (_watcher, _batches) = Watch();
     }
 
-    /// <summary>Some of the history since the preview was compacted before it could be read.</summary>
+    /// <summary>
+    /// Whether deletes may have been missed, because history after the preview was compacted before it was read.
+    /// </summary>
     public bool IsIncomplete { get; private set; }
 
-    /// <summary>Whether the key was deleted after the preview and before a revision that the watch has seen.</summary>
+    /// <summary>
+    /// Whether the watch has seen the key deleted after the preview, at a revision below <paramref name="before"/>.
+    /// </summary>
     public bool Has(Bytes key, long before = long.MaxValue) => _deleted.TryGetValue(key, out var at) && at < before;
 
     public async Task CatchUpAsync(long revision, CancellationToken cancel)

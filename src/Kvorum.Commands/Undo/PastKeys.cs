@@ -21,8 +21,14 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     /// <summary>The archive's timeline that the keys come from; null for the cluster's own history.</summary>
     public string? Timeline { get; init; }
 
-    /// <returns>The keys or, if no node knows the revision at that time, the nearest dated revision, if any.</returns>
-    /// <remarks>Reading the items throws <see cref="KvorumCompactedException"/> if the history is too short.</remarks>
+    /// <summary>Reads past keys from the cluster's own revision history.</summary>
+    /// <returns>
+    /// The keys. If no node knows the revision at the requested time, <c>Keys</c> is null and <c>Nearest</c> is the
+    /// closest revision with a known time, if there is one.
+    /// </returns>
+    /// <remarks>
+    /// Enumerating the keys throws <see cref="KvorumCompactedException"/> if the revision is compacted.
+    /// </remarks>
     public static async Task<(PastKeys? Keys, RevisionTime? Nearest)> InHistoryAsync(
         KvorumClient cluster, KeyRange range, PointInTime moment, CancellationToken cancel)
     {
@@ -44,7 +50,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         return (new(revision, known?.Time.ToUnixTimeMilliseconds(), items), null);
     }
 
-    /// <param name="clusterId">Only the timelines of this cluster are read, unless one is named.</param>
+    /// <param name="clusterId">The cluster whose timelines are searched, unless --timeline selects a timeline.</param>
     public static PastKeys InArchive(
         ArchiveSource archive, ReplayEngine scratch, string clusterId, KeyRange range, PointInTime moment,
         CancellationToken cancel)
@@ -67,7 +73,10 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     private static RevisionTime? Parse(RestResponse? response) =>
         response is { IsSuccess: true } ? NodeResponse.Read<RevisionTime>(response.Body) : null;
 
-    /// <summary>Asks all members for an exact revision, which one that did not restart or lag may know.</summary>
+    /// <summary>
+    /// Asks all members for the exact revision at a time. A member that restarted or lagged may not know it, while
+    /// another does.
+    /// </summary>
     private static async Task<RevisionTime?> AskOthersAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)
     {
@@ -84,7 +93,8 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     private static Period ChooseOwn(
         ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, PointInTime moment)
     {
-        // A cluster that is restarted on empty disks has the same id, but reuses revisions for other changes.
+        // Exclude timelines from before a restart on empty disks, unless the requested time is that early. Such a
+        // cluster keeps its id, but reuses the revision numbers for other changes.
         var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);
         var surveys = all.ToLookup(survey => archive.TimelineName is not null || (current is not null
             && HasOwnId(survey) && (moment.Time < current.Timeline.Created || !current.IsRestartAfter(survey))));

@@ -3,28 +3,33 @@ using Kvorum.Client;
 namespace Kvorum.Commands.Undo;
 
 /// <summary>One write that restores a key to its past state.</summary>
-/// <param name="Value">Null deletes the key.</param>
+/// <param name="Value">The value to write; null to delete the key.</param>
 /// <param name="ExpectedRevision">
 /// The key's modification revision in the preview; 0 if it was missing. For a move, its create revision.
 /// </param>
 internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long ExpectedRevision)
 {
     /// <summary>
-    /// The rank of deletes. They and <see cref="Shrinking"/> changes run first, to free space under a quota.
+    /// The <see cref="Rank"/> of deletes, which are applied first. Deletes and <see cref="Shrinking"/> changes precede
+    /// all others, to free space under a quota.
     /// </summary>
     public const long Deleting = -2;
 
-    /// <summary>The rank of values that are replaced by smaller ones.</summary>
+    /// <summary>
+    /// The <see cref="Rank"/> of changes that replace a value with a smaller one, which run right after the deletes.
+    /// </summary>
     public const long Shrinking = -1;
 
     /// <summary>
-    /// Changes are applied in order of rank, and only changes of equal rank share a transaction. A positive rank is the
-    /// revision that determined the key's past position; 0 is for changes whose order does not matter.
+    /// The sort key that orders the changes. Only changes of equal rank share a transaction. A positive rank is the
+    /// past revision at which the key was created or queued, so that keys return in their original order. 0 is for
+    /// changes whose order does not matter.
     /// </summary>
     public long Rank { get; init; } = Value is null ? Deleting : 0;
 
     /// <summary>
-    /// Whether the key already has the right value and is only deleted and recreated, to put it after older items.
+    /// Whether this change is a move: a list or queue item is deleted and recreated with the same value, so that it
+    /// sorts after older items that the undo has recreated.
     /// </summary>
     public bool IsMove { get; init; }
 
@@ -34,7 +39,9 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
 
     public int Size => (2 * Key.Length) + (Value?.Length ?? 0);
 
-    /// <summary>Pairs the keys of two sequences in key order. Either side of a pair may be null.</summary>
+    /// <summary>
+    /// Joins two key-ordered sequences by key. One side of a pair is null if the key is only in the other sequence.
+    /// </summary>
     public static async IAsyncEnumerable<(KeyValue? Then, KeyValue? Now)> PairsAsync(
         IAsyncEnumerable<KeyValue> past, IAsyncEnumerable<KeyValue> present)
     {
@@ -57,19 +64,24 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
     }
 
     /// <summary>
-    /// Builds the write, which applies only if the key is unchanged since the preview or was removed for a move.
+    /// Builds the conditional write. It applies only if the key is unchanged since the preview. For a move, it applies
+    /// only if the key is missing, because <see cref="ToRemoval"/> has deleted it.
     /// </summary>
     public Step ToStep() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, IsMove ? 0 : ExpectedRevision))
         .Then(Value is { } value ? Step.Put(Key, value, Lease) : Step.Delete(Key)));
 
     /// <summary>
-    /// Builds the delete that starts a move. It compares the value, because a revert may have changed the modification
-    /// revision.
+    /// Builds the conditional delete that is the first half of a move. It compares the create revision and the value,
+    /// because the undo itself may have changed the modification revision by reverting the value.
     /// </summary>
-    /// <remarks>An item that a consumer has taken stays, or it would come back after its completion.</remarks>
+    /// <remarks>
+    /// A queue item that a consumer is processing is not moved, because it could otherwise reappear after the consumer
+    /// has completed it.
+    /// </remarks>
     /// <param name="prefix">
-    /// The undo's prefix. Keys outside it are not checked, because the user may lack permission.
+    /// The prefix being undone. The consumer's marker key is checked only if it is under this prefix, because the user
+    /// may lack permission for other keys.
     /// </param>
     public Step ToRemoval(Bytes prefix) => Step.Run(new Transaction()
         .If([
@@ -81,8 +93,8 @@ internal sealed record UndoChange(Bytes Key, Bytes? Value, long Lease, long Expe
         .Then(Step.Delete(Key)));
 
     /// <summary>
-    /// Builds a put whose condition never holds. An alarm that would refuse the second half of a move refuses this put
-    /// too.
+    /// Builds a put that never runs, to check before a move that the cluster accepts puts. Otherwise an alarm such as
+    /// NOSPACE could allow the move's delete and then refuse to recreate the key.
     /// </summary>
     public Step ToProbe() => Step.Run(new Transaction()
         .If(Condition.ModRevision(Key, long.MaxValue))

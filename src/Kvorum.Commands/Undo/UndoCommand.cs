@@ -9,7 +9,10 @@ using Kvorum.Server.Archive;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>'kvorum undo': puts one prefix of a live cluster back to a past moment, as new writes.</summary>
+/// <summary>
+/// 'kvorum undo': restores the keys under a prefix to a past time or revision, through new writes to the running
+/// cluster.
+/// </summary>
 internal sealed class UndoCommand
 {
     private readonly ArchiveOptions _archiveOptions = new();

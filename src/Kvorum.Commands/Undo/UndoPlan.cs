@@ -8,19 +8,25 @@ namespace Kvorum.Commands.Undo;
 /// <param name="To">The --to text, unparsed, because '10m ago' means another time when the command is repeated.</param>
 internal sealed record UndoRequest(string Cluster, string Prefix, string To, string Options);
 
-/// <summary>Counts a plan's finished changes: those written, and those skipped for each reason.</summary>
+/// <summary>
+/// Counts an undo's finished changes: those written, and those skipped because the key had changed, its lease had
+/// expired, or its value was too large.
+/// </summary>
 internal record struct UndoTally(long Written, long Changed, long LeaseEnded, long TooLarge)
 {
     public readonly long Total => Written + Changed + LeaseEnded + TooLarge;
 }
 
 /// <summary>
-/// The previewed changes in a file, with counts of the finished ones. It keeps the values out of memory, and lets an
-/// interrupted undo resume after the history is gone. docs/formats.md has the layout.
+/// A file with an undo's planned changes and its progress. The file keeps the values out of memory, and lets an
+/// interrupted undo resume even after the history has been compacted. docs/formats.md has the layout.
 /// </summary>
 internal sealed class UndoPlan : IDisposable
 {
-    /// <summary>The size limit of an in-memory plan. The process may share a container's memory with a node.</summary>
+    /// <summary>
+    /// The size limit of a plan that is kept in memory. It is low because this command may run in a node's container
+    /// and share its memory limit.
+    /// </summary>
     private const int MemoryBytesMax = 32 << 20;
 
     private const int RecordBytesMax = 64 << 20;
@@ -42,7 +48,7 @@ internal sealed class UndoPlan : IDisposable
 
     public UndoRequest Request { get; private set; } = new("", "", "", "");
 
-    /// <summary>The revision that the preview compared the past with.</summary>
+    /// <summary>The cluster's revision at the time of the preview.</summary>
     public long Previewed { get; private set; }
 
     /// <summary>The revision to go back to.</summary>
@@ -55,10 +61,13 @@ internal sealed class UndoPlan : IDisposable
 
     public UndoTally Tally { get; private set; }
 
-    /// <summary>Null for a plan in memory.</summary>
+    /// <summary>The path of the plan file; null if the plan is kept in memory.</summary>
     public string? FilePath { get; }
 
-    /// <summary>Whether the next batch's keys may have been deleted for a move and not yet recreated.</summary>
+    /// <summary>
+    /// Whether a move (a delete followed by a put) is in progress, so that keys of the next batch may be deleted and
+    /// not yet recreated.
+    /// </summary>
     public bool IsMoving { get; private set; }
 
     private static ReadOnlySpan<byte> Magic => "KVUNDO2\n"u8;
@@ -76,12 +85,13 @@ internal sealed class UndoPlan : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return File.Exists(DraftOf(path)); // Another run has it open; Draft reports that.
+            // If the draft exists, another run has it open. Return true, so that Draft reports that error.
+            return File.Exists(DraftOf(path));
         }
     }
 
     /// <summary>Creates a draft plan, which cannot be resumed until it is confirmed.</summary>
-    /// <param name="path">Null keeps it in memory.</param>
+    /// <param name="path">The plan file's final path; null to keep the plan in memory.</param>
     public static UndoPlan Draft(string? path, UndoRequest request, long previewed, long target, string goal)
     {
         Stream file = new MemoryStream();
@@ -167,8 +177,8 @@ internal sealed class UndoPlan : IDisposable
     public bool MayRecreate(Bytes key) => _recreated.BinarySearch(key.GetHashCode()) >= 0;
 
     /// <summary>
-    /// Returns the next batch of unfinished changes, all of one rank; empty at the end. Only a single change can exceed
-    /// <paramref name="bytesMax"/>.
+    /// Returns the next batch of unfinished changes, all with the same rank; empty at the end. A batch exceeds
+    /// <paramref name="bytesMax"/> only if it consists of a single change.
     /// </summary>
     public List<UndoChange> Next(int countMax, int bytesMax)
     {

@@ -5,13 +5,14 @@ using Kvorum.Commands.Keys;
 
 namespace Kvorum.Commands.Undo;
 
-/// <summary>Compares the past keys with the current ones and summarises the changes that an undo would make.</summary>
+/// <summary>Compares the past keys with the current ones and summarizes the changes that an undo would make.</summary>
 internal sealed class UndoPreview(PastKeys past, long previewed)
 {
     private const int ShownMax = 20;
 
     /// <summary>
-    /// Above this many recreated keys the preview suggests --unordered, because a transaction per key takes seconds.
+    /// The number of recreated keys above which the preview suggests --unordered. Keeping the order can need one
+    /// transaction per key, which takes seconds for this many keys.
     /// </summary>
     private const int SlowMin = 1_000;
 
@@ -34,7 +35,10 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
 
     public string Goal => past.Time is { } time ? PointInTime.Text(past.Revision, time) : $"revision {past.Revision}";
 
-    /// <summary>Reads the current revision through a key in the range, so that no other permission is needed.</summary>
+    /// <summary>
+    /// Reads the cluster's current revision. It reads a key inside the range, so that the user needs no permission for
+    /// other keys.
+    /// </summary>
     public static async Task<long> RevisionAsync(KvorumClient cluster, KeyRange range, CancellationToken cancel) =>
         (await cluster.ListAsync(KeyRange.Of(range.From), new() { IsKeysOnly = true }, cancel).ConfigureAwait(false))
         .Revision;
@@ -58,8 +62,8 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         {
             if (pair is ({ } then, { } now) && order.IsDisplaced(then, now))
             {
-                // An item of etcd's queue only needs another put. But a revert would make that put's revision check
-                // fail, so a reverted item is moved.
+                // etcd's queue orders by modification revision, so another put is enough to reorder its item. If the
+                // undo also reverts the value, that put's revision check would fail, so delete and recreate it.
                 var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
                 var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
                 Add(change with { Rank = ItemOrder.ListPositionOf(then).Revision, IsMove = isMove }, then, add);

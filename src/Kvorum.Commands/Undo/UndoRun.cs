@@ -6,7 +6,10 @@ namespace Kvorum.Commands.Undo;
 /// <summary>Applies a plan in small transactions. Keys that changed after the preview are skipped.</summary>
 internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter warnings, CancellationToken cancel)
 {
-    /// <summary>Half of the default --max-txn-ops, which a transaction shares with those nested in it.</summary>
+    /// <summary>
+    /// The maximum number of changes per transaction. It is half of the default --max-txn-ops, because each change is a
+    /// nested transaction whose operations count toward the same limit.
+    /// </summary>
     internal const int BatchMax = 64;
 
     private const int BatchBytesMax = 256 << 10;
@@ -64,7 +67,10 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         }
     }
 
-    /// <summary>Applies one batch. It cannot be cancelled, so that no moved item is left deleted.</summary>
+    /// <summary>
+    /// Applies one batch. It ignores cancellation, because reordering an item deletes and then recreates it, and
+    /// stopping in between would leave the item deleted.
+    /// </summary>
     private async Task ApplyAsync(List<UndoChange> batch, LaterDeletes deletes)
     {
         List<UndoChange> moves = [.. batch.Where(change => change.IsMove)];
@@ -94,7 +100,8 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         {
             if (revisions[change] > 0 || change.IsMetBy(await cluster.GetAsync(change.Key).ConfigureAwait(false)))
             {
-                _tally.Written++; // An interrupted run may have written it already.
+                // This also counts a key that already has the right value, as after an interrupted run.
+                _tally.Written++;
                 _unchecked.AddRange(revisions[change] > 0 ? [(change, revisions[change])] : []);
             }
             else
@@ -104,8 +111,13 @@ internal sealed class UndoRun(KvorumClient cluster, UndoPlan plan, TextWriter wa
         }
     }
 
-    /// <summary>Commits one transaction or, if it is refused, one for each change.</summary>
-    /// <returns>Each change's revision, or 0 if its condition failed. Those that cannot be made are left out.</returns>
+    /// <summary>
+    /// Commits the changes in one transaction. If that is refused, it commits each change separately.
+    /// </summary>
+    /// <returns>
+    /// The revision at which each change was applied, or 0 if its condition failed. Changes that were skipped for their
+    /// size or an expired lease are omitted.
+    /// </returns>
     private async Task<Dictionary<UndoChange, long>> CommitAsync(List<UndoChange> changes, Func<UndoChange, Step> step)
     {
         var revisions = new Dictionary<UndoChange, long>(ReferenceEqualityComparer.Instance);

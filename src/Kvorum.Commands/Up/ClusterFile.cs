@@ -20,7 +20,8 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     public const int NodesMax = 9;
 
     /// <summary>
-    /// The highest first port that leaves space for all nodes, which are 10 apart and use two ports each.
+    /// The highest allowed --port. It leaves space for the maximum number of nodes, whose client ports are 10 apart,
+    /// each followed by a peer port.
     /// </summary>
     public const int PortMax = 65_535 - ((NodesMax - 1) * 10) - 1;
 
@@ -28,7 +29,7 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
     private const int TokenBytes = 8;
     private const int FormatVersion = 1;
 
-    /// <summary>The cluster was created with --secure.</summary>
+    /// <summary>Whether the cluster was created with --secure.</summary>
     public bool IsSecure { get; init; }
 
     /// <summary>
@@ -100,7 +101,8 @@ internal sealed record ClusterFile(int Nodes, int Port, string Token)
                 $"expected \"{name}\" from 1 to {max}, found {UserInputText.Quote(Text(root, name))}");
 
     /// <summary>
-    /// Writes the file unless it exists. Call it after the startup checks, because it fixes the settings.
+    /// Writes the file unless it exists. Call it only after the startup checks have passed, because the saved node
+    /// count and port cannot be changed later.
     /// </summary>
     public void SaveIfNew(string directory)
     {

@@ -2,14 +2,17 @@ using System.Diagnostics;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>Reports node exits and the leader afterwards, and restarts the nodes when the user presses Enter.</summary>
+/// <summary>
+/// Monitors the nodes of 'kvorum up'. When one exits, it reports that and the current leader, and restarts the node if
+/// the user presses Enter.
+/// </summary>
 internal sealed class ClusterMonitor(NodeStatus status, UpOutput output, Task stop)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan ElectionMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns when asked to stop, or when none of the processes is left.</summary>
+    /// <summary>Monitors the nodes until a stop is requested or all processes have exited.</summary>
     /// <param name="onRemoved">Called when a node has exited because it was removed from the cluster.</param>
     public async Task<int> RunAsync(IReadOnlyList<LocalNode> nodes, Action onRemoved)
     {
@@ -76,12 +79,12 @@ internal sealed class ClusterMonitor(NodeStatus status, UpOutput output, Task st
         }
     }
 
-    /// <returns>Whether any process is left.</returns>
+    /// <returns>Whether any node is still running.</returns>
     private async Task<bool> ReportAsync(
         IReadOnlyList<LocalNode> nodes, List<LocalNode> ended, List<LocalNode> down, int runningCount)
     {
         var offersKey = runningCount > 0 && StandardStreams.OwnsTerminal;
-        _ = StandardStreams.WasEnterPressed(); // Discards what was typed earlier.
+        _ = StandardStreams.WasEnterPressed(); // Discard earlier input, so that it does not trigger a restart.
         ended.ForEach(node => output.NodeEnded(node, offersKey));
         if (runningCount == 0)
         {

@@ -16,20 +16,20 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     private readonly string _passwordPath = Path.GetFullPath(Path.Combine(dataDir, "root-password"));
 
     /// <summary>
-    /// Set once authentication has been enabled. Later nodes start without --await-auth, because they must serve even
-    /// if root has disabled it again.
+    /// Set once authentication has been enabled. Nodes that start afterwards do not get --await-auth, because they must
+    /// serve clients even if root has disabled authentication again.
     /// </summary>
     private volatile bool _wasSecured;
 
-    /// <summary>Null for plaintext.</summary>
+    /// <summary>The cluster's TLS certificates; null if it does not use TLS.</summary>
     public LocalCertificates? Certificates { get; } = isSecure ? new LocalCertificates(dataDir) : null;
 
     public string Scheme { get; } = isSecure ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
 
-    /// <summary>Authentication is known to be enabled.</summary>
+    /// <summary>Whether authentication is known to be enabled.</summary>
     public bool NeedsLogin { get; set; }
 
-    /// <summary>Null if the user keeps root's password elsewhere.</summary>
+    /// <summary>The path of the file with root's password; null if that file does not exist.</summary>
     public string? PasswordPath => File.Exists(_passwordPath) ? _passwordPath : null;
 
     public string[] ServeFlags => Certificates is null ? []
@@ -47,8 +47,8 @@ internal sealed class LocalAccess(string dataDir, bool isSecure)
     });
 
     /// <summary>
-    /// Enables authentication; until then the nodes refuse all other clients. It runs at every start, in case the first
-    /// start was interrupted.
+    /// Enables authentication if it is off. Until then, a new cluster's nodes refuse all other clients. It runs at
+    /// every start, in case the first start was interrupted.
     /// </summary>
     public async Task SecureAsync(KvorumClient client, IEnumerable<LocalNode> nodes)
     {

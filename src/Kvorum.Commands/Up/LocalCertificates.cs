@@ -60,7 +60,8 @@ internal sealed class LocalCertificates(string dataDir)
         NewFile.Write(KeyPath, $"{key.ExportPkcs8PrivateKeyPem()}\n", NewFile.Private);
         NewFile.Write(CaPath, $"{ca.ExportCertificatePem()}\n", NewFile.Public);
 
-        // Last, so that an interrupted run leaves a key without its certificate, which the next run notices.
+        // Write the certificate last. An interrupted run then leaves a key without a matching certificate, so the next
+        // run creates all files again.
         NewFile.Write(CertificatePath, $"{certificate.ExportCertificatePem()}\n", NewFile.Public);
         return true;
     }

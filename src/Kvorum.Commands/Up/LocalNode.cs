@@ -8,7 +8,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>One node of a local cluster: its addresses, its command line, its process.</summary>
+/// <summary>One node of a 'kvorum up' cluster, with its addresses, command line and child process.</summary>
 internal sealed class LocalNode : IDisposable
 {
     private const int SignalExitBase = 128;
@@ -78,9 +78,9 @@ internal sealed class LocalNode : IDisposable
         && LogTail.Any(line => line.Contains(MembershipMonitor.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
-    /// Creates a cluster's nodes without starting them: the initial members, and nodes that joined later in this
-    /// directory unless another program has their port. Node i has client port PORT+10·(i−1); its peer port is one
-    /// higher.
+    /// Creates a cluster's nodes without starting them. These are the initial members, and any nodes that joined later
+    /// and have data in this directory, unless another program uses their port.
+    /// Node i has client port PORT+10·(i−1); its peer port is one higher.
     /// </summary>
     public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
@@ -93,7 +93,8 @@ internal sealed class LocalNode : IDisposable
                 node.DetectForeign() || i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
             .ToArray();
 
-        // The cluster id is derived from the initial members. A node that lost its directory must derive the same id.
+        // Leave other nodes that joined later out of --initial-cluster. The cluster id is derived from that list, and
+        // an initial member that lost its data directory must derive the same id again.
         var first = nodes[..cluster.Nodes];
         var engine = settings.Engine ?? EngineOf(nodes);
         foreach (var node in nodes)
@@ -146,7 +147,7 @@ internal sealed class LocalNode : IDisposable
 
     public static string UrlText(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
-    /// <summary>The command as a line for a shell.</summary>
+    /// <summary>The node's 'serve' command, quoted so that it can be pasted into a shell.</summary>
     public string CommandLine => LineOf(Command);
 
     /// <summary>Quotes a command for a POSIX shell or, on Windows, for PowerShell with its call operator.</summary>
@@ -199,7 +200,10 @@ internal sealed class LocalNode : IDisposable
         Exited = process.WaitForExitAsync();
     }
 
-    /// <summary>"exit code 70" or "killed by signal 9"; call after <see cref="Exited"/>.</summary>
+    /// <summary>
+    /// Describes how the process exited, such as "exit code 70" or "killed by signal 9". Read it only after
+    /// <see cref="Exited"/> has completed.
+    /// </summary>
     public string ExitDescription => DescribeExit(_process?.ExitCode ?? 0);
 
     public static string DescribeExit(int exitCode) => exitCode > SignalExitBase && !OperatingSystem.IsWindows()
@@ -215,7 +219,7 @@ internal sealed class LocalNode : IDisposable
 
     public void Pause()
     {
-        if (!IsPaused) // On Windows, each suspend needs its own resume.
+        if (!IsPaused) // Never suspend twice, because Windows would then need two resumes.
         {
             Send(ProcessSignals.Pause);
         }
@@ -293,8 +297,8 @@ internal sealed class LocalNode : IDisposable
     ];
 
     /// <summary>
-    /// Returns the flags for lab mode. Nodes snapshot early and keep a short log, so that users can see snapshots;
-    /// environment variables override this.
+    /// Returns the flags for lab mode. They make nodes take snapshots early and keep a short log, so that users can
+    /// observe snapshots. A flag is omitted if its environment variable is set.
     /// </summary>
     public static IEnumerable<string> LabFlags(bool isLab) => !isLab ? [] :
     [

@@ -51,7 +51,9 @@ internal sealed class LocalRedis : IDisposable
 
     public string LogPath => Path.Combine(_directory, LogFile);
 
-    /// <summary>"exit code 1" or "killed by signal 9"; call when it has ended.</summary>
+    /// <summary>
+    /// Describes how the server exited, such as "exit code 1" or "killed by signal 9". Read it only after the exit.
+    /// </summary>
     public string ExitDescription => LocalNode.DescribeExit(_process.ExitCode);
 
     /// <summary>
@@ -130,7 +132,7 @@ internal sealed class LocalRedis : IDisposable
     {
         Directory.CreateDirectory(_directory);
 
-        // Use a new session, so that Ctrl-C reaches only 'up', which then stops Redis.
+        // Start Redis in a new Unix session, so that Ctrl-C reaches only 'up', which then stops Redis.
         var start = new ProcessStartInfo("setsid") { RedirectStandardInput = true, WorkingDirectory = _directory };
         foreach (var argument in (string[])["/bin/sh", "-c", Script, "sh", .. CommandIn(".")])
         {
@@ -146,7 +148,7 @@ internal sealed class LocalRedis : IDisposable
         "--logfile", LogFile,
     ];
 
-    /// <summary>Whether nodes of this directory had mirrors before.</summary>
+    /// <summary>Whether the data directory has Redis data from an earlier run with mirrors.</summary>
     public static bool HasDataIn(string dataDir) =>
         Directory.Exists(dataDir) && Directory.EnumerateDirectories(dataDir, $"*{DirectorySuffix}").Any();
 

@@ -15,7 +15,9 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
 
     public void Dispose() => _client.Dispose();
 
-    /// <summary>A node's status or, where that needs a login, what its public metrics say about the leader.</summary>
+    /// <summary>
+    /// Reads a node's status. If that requires a login, it derives the node's role from the public metrics instead.
+    /// </summary>
     private async Task<NodeReport> AskAsync(LocalNode node)
     {
         var url = node.ClientUrl;
@@ -31,7 +33,8 @@ internal sealed class NodeStatus(IEnumerable<LocalNode> endpoints, LocalAccess a
             return new NodeReport { Endpoint = url, Problem = attempt.Problem };
         }
 
-        // A node with --await-auth also refuses before authentication is enabled.
+        // The refusal does not prove that authentication is enabled, because a node with --await-auth also refuses
+        // requests before that. So query the authentication status.
         if (!access.NeedsLogin
             && (await GetAsync("/v1/auth").ConfigureAwait(false)).Response is { IsSuccess: true } auth
             && JsonNode.Parse(auth.Body)?["enabled"]?.GetValue<bool>() == true)

@@ -10,10 +10,10 @@ internal static partial class ProcessSignals
 {
     private const int SigTerm = 15;
 
-    /// <summary>Windows kills the processes of this job when this process ends.</summary>
+    /// <summary>A Windows job object whose processes are killed when this process exits.</summary>
     private static readonly Lazy<nint> Job = new(CreateJob);
 
-    /// <summary>What a user types, before a process id, to kill it.</summary>
+    /// <summary>The shell command that kills a process by its id, for hints to the user.</summary>
     public static string KillCommand => OperatingSystem.IsWindows() ? "Stop-Process" : "kill -9";
 
     /// <summary>
@@ -34,7 +34,9 @@ internal static partial class ProcessSignals
     {
         if (OperatingSystem.IsWindows())
         {
-            _ = AssignProcessToJobObject(Job.Value, process.SafeHandle); // While suspended, it cannot exit with us.
+            // Add the child to the job, so that Windows kills it when this process exits. While suspended, it cannot
+            // notice that its stdin has closed.
+            _ = AssignProcessToJobObject(Job.Value, process.SafeHandle);
             _ = NtSuspendProcess(process.SafeHandle);
             return;
         }

@@ -12,7 +12,8 @@ internal sealed class ProcessSupervisor
     private const int RequestsMax = 256;
 
     /// <summary>
-    /// If all nodes are killed or paused, none can forward a request, so all are restarted or resumed after this delay.
+    /// The delay after which all nodes are restarted or resumed if every one is killed or paused. This must be
+    /// automatic, because lab requests reach the supervisor only through a running node.
     /// </summary>
     private static readonly TimeSpan AllDownMax = TimeSpan.FromSeconds(3);
 
@@ -100,7 +101,7 @@ internal sealed class ProcessSupervisor
             return;
         }
 
-        // Every node sends this request when a fault expires, so ignore the duplicates.
+        // Ignore a start or resume that has already happened. Every node sends one when a timed fault expires.
         var isDone = request.Action switch
         {
             SupervisorAction.Start => node.IsRunning,
@@ -170,8 +171,8 @@ internal sealed class ProcessSupervisor
     }
 
     /// <summary>
-    /// Queues an add request again if the running node of that name turns out to be exiting after its removal.
-    /// Otherwise the request was a duplicate.
+    /// Handles a request to add a node whose name is still running. If that process soon exits because it was removed
+    /// from the cluster, the request is queued again. Otherwise it is dropped as a duplicate.
     /// </summary>
     private async Task RepeatIfRemovedAsync(LocalNode node, SupervisorRequest request)
     {
@@ -186,7 +187,7 @@ internal sealed class ProcessSupervisor
     {
         node.Kill();
         await node.Exited.ConfigureAwait(false);
-        _ended.Add(node); // The caller reports this exit.
+        _ended.Add(node); // Mark the exit as handled, because the caller reports it.
     }
 
     private async Task RestartAsync(LocalNode node)

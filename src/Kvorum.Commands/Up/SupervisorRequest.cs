@@ -5,7 +5,7 @@ namespace Kvorum.Commands.Up;
 /// <summary>A lab action on a node's process, which only the supervising process can perform.</summary>
 internal enum SupervisorAction
 {
-    /// <summary>kill -9.</summary>
+    /// <summary>Kills the process immediately, like kill -9.</summary>
     Kill,
 
     /// <summary>Starts the node, killing it first if it is running.</summary>

@@ -5,7 +5,7 @@ using Kvorum.Server;
 
 namespace Kvorum.Commands.Up;
 
-/// <summary>'kvorum up': a cluster of real processes on this machine in one command.</summary>
+/// <summary>'kvorum up': runs a cluster on this machine, with one process per node.</summary>
 internal static class UpCommand
 {
     public static Command Create()

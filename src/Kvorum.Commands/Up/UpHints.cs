@@ -7,14 +7,16 @@ internal sealed class UpHints(LocalAccess access)
 {
     private const int ColumnsMax = 100;
 
-    /// <summary>'kvorum' if the PATH has it, and otherwise this program's path.</summary>
+    /// <summary>
+    /// Returns the command that starts this program: 'kvorum' if it is on the PATH, and otherwise its full path.
+    /// </summary>
     public static string[] Program() =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
             .Any(folder => Path.IsPathRooted(folder) && File.Exists(Path.Combine(folder, "kvorum")))
             ? ["kvorum"]
             : LocalNode.ThisProgram();
 
-    /// <summary>A label and a client command, continued with backslashes where it is too long for a line.</summary>
+    /// <summary>Formats a label followed by a client command. A long command is wrapped with backslashes.</summary>
     public string Line(string label, LocalNode node, params string[] words)
     {
         var lines = new List<string> { label };

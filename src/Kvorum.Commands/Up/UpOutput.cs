@@ -61,7 +61,10 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
             + $"data.{(settings.IsVerbose ? "" : " --verbose prints more.")}");
     }
 
-    /// <param name="offersKey">Whether Enter restarts the node. If so, only --verbose prints its command line.</param>
+    /// <param name="offersKey">
+    /// Whether the user can press Enter to restart the node. If so, the command for restarting it by hand is printed
+    /// only with --verbose.
+    /// </param>
     public void NodeEnded(LocalNode node, bool offersKey)
     {
         Warn($"Node {node.Name} (pid {node.Pid}) exited: {node.ExitDescription}. Log: {node.LogPath}");
@@ -141,7 +144,9 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     private static void Warn(string line)
     {
         var console = Terminal.Error();
-        console.Profile.Width = Terminal.WidthUnlimited; // A line break would end up in a copied path.
+
+        // Disable wrapping, which would put a line break into a path that the user copies.
+        console.Profile.Width = Terminal.WidthUnlimited;
         console.Write(new Text($"{line}\n", new Style(Color.Yellow)));
     }
 
@@ -220,7 +225,10 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
     private static string RoleOf(NodeReport report) =>
         report.Problem is null ? report.State.ToLowerInvariant() : "starting";
 
-    /// <summary>Null for a node that was started by hand and reveals its pid only after a login.</summary>
+    /// <summary>
+    /// Returns a node's process id. It is null for a node that was started by hand and whose status, which has the id,
+    /// could not be read.
+    /// </summary>
     private static int? PidOf(LocalNode node, NodeReport report) =>
         !node.IsForeign ? node.Pid : report.Pid > 0 ? report.Pid : null;
 
@@ -240,7 +248,8 @@ internal sealed class UpOutput(UpSettings settings, LocalAccess access)
                 new Text(last is "DATA DIR" ? node.DataDir : node.MirrorUrl ?? ""));
         }
 
-        var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : ""; // Fit into 16 lines.
+        // Omit the blank lines around a large table, so that the whole output of 'up' fits in 16 lines.
+        var spacing = nodes.Count <= (access.NeedsLogin ? 3 : 7) ? Environment.NewLine : "";
         Console.Write(spacing);
         Terminal.Output().Write(table);
         Console.Write(spacing);

@@ -31,7 +31,8 @@ internal static class UpRun
         using var terminate = OnSignal(PosixSignal.SIGTERM, stop);
         using var hangUp = OnSignal(PosixSignal.SIGHUP, stop);
 
-        // After Ctrl-Z and 'bg' the runtime would reconfigure the terminal, and SIGTTOU would then stop all nodes.
+        // Suppress the runtime's SIGCONT handling. After Ctrl-Z and 'bg' it would reconfigure the terminal, and the
+        // resulting SIGTTOU would suspend all nodes.
         using var resume = OperatingSystem.IsWindows()
             ? null
             : PosixSignalRegistration.Create(PosixSignal.SIGCONT, context => context.Cancel = true);
@@ -72,7 +73,9 @@ internal static class UpRun
         {
             if (!cluster.IsSecure)
             {
-                Publish(); // A secure cluster refuses clients until it has its root user.
+                // Publish the endpoints for other commands now. A secure cluster is published only later, because it
+                // refuses clients until its root user exists.
+                Publish();
             }
 
             output.Starting(nodes.Count, isOld: nodes.Exists(node => Directory.Exists(node.DataDir)));
@@ -80,7 +83,7 @@ internal static class UpRun
             var reports = await WaitForLeaderAsync(nodes, status, access, output, stop.Task).ConfigureAwait(false);
             if (reports is null || !await SecureAsync(nodes, access, stop.Task).ConfigureAwait(false))
             {
-                return ExitCode.Done; // Ctrl-C came first.
+                return ExitCode.Done; // A stop was requested during startup.
             }
 
             Publish();
@@ -165,7 +168,7 @@ internal static class UpRun
         return nodes;
     }
 
-    /// <summary>Checks each client port, and the peer port above it.</summary>
+    /// <summary>Throws if a client port, or the peer port one above it, is in use.</summary>
     private static void RequireFreePorts(IEnumerable<int> clientPorts, string dataDir)
     {
         var busy = clientPorts.SelectMany(port => new[] { port, port + 1 })
@@ -205,7 +208,8 @@ internal static class UpRun
             leaderSince = reports.Any(report => report.IsLeader) ? leaderSince ?? clock.Elapsed : null;
             var allFollow = reports.All(report => report is { Problem: null, Leader: not null });
 
-            // A new cluster accepts users only after every member has reported its version.
+            // Wait for all nodes if authentication still has to be enabled, because a new cluster can create users only
+            // after every member has reported its version.
             var needsAll = access is { Certificates: not null, NeedsLogin: false };
             if (leaderSince is not null && (allFollow || (!needsAll && clock.Elapsed - leaderSince > StragglersMax)))
             {
@@ -227,7 +231,7 @@ internal static class UpRun
         return null;
     }
 
-    /// <returns>False if Ctrl-C came first.</returns>
+    /// <returns>False if a stop was requested in the meantime.</returns>
     private static async Task<bool> SecureAsync(List<LocalNode> nodes, LocalAccess access, Task stop)
     {
         if (access.Certificates is not null)
@@ -235,7 +239,7 @@ internal static class UpRun
             using var client = access.Connect(nodes);
             await Task.WhenAny(access.SecureAsync(client, nodes), stop).Unwrap().ConfigureAwait(false);
 
-            // A node that restarts after 'auth disable' must serve like the others.
+            // Remove --await-auth for later restarts. With it, a node would refuse clients after 'auth disable'.
             nodes.ForEach(node => node.Command = [.. node.Command.Where(flag => flag != LocalAccess.AwaitAuth)]);
         }
 

@@ -8,7 +8,7 @@ internal sealed record UpSettings(string DataDir, int? Nodes, int? Port, bool Is
 {
     public bool IsVerbose { get; init; }
 
-    /// <summary>A new cluster gets TLS and authentication.</summary>
+    /// <summary>Whether a new cluster gets TLS and authentication.</summary>
     public bool IsSecure { get; init; }
 
     /// <summary>Whether each node gets a Redis mirror; null keeps the existing setting.</summary>
