@@ -6,8 +6,9 @@ namespace Kvorum.Kv;
 public delegate void RowWritten(in Row row);
 
 /// <summary>
-/// The replicated state machine: the key-value store, with its leases, client sessions, users, quotas and alarms. Raft
-/// decides the order of log entries, and this class gives them their meaning.
+/// The replicated state machine: the key-value store, with its leases, client sessions, users, quotas and alarms. It
+/// sits between Raft, which orders and commits log entries, and the storage engine (<see cref="IEngine"/>), which holds
+/// the versioned keys. It decodes each entry into a command and executes it.
 /// </summary>
 /// <remarks>
 /// A replica passes each committed entry to <see cref="Apply"/>, which authenticates the sender, deduplicates retries
@@ -77,13 +78,19 @@ public sealed class KvMachine
     /// <summary>The <see cref="Kv.ClusterVersion"/> as of the last entry applied. Thread-safe.</summary>
     public int ClusterVersion => _kv.ClusterVersion;
 
-    /// <summary>Users, roles and tokens as of the last entry applied, never older than a view. Thread-safe.</summary>
+    /// <summary>
+    /// The users, roles and tokens as of the last entry applied, so they are never older than the rows in an engine
+    /// view. Thread-safe.
+    /// </summary>
     public AuthState Auth => _kv.Auth.State;
 
-    /// <summary>Keys put and deleted by the entries that this instance applied; not part of the state.</summary>
+    /// <summary>The numbers of keys that this instance has put and deleted. They are not replicated state.</summary>
     public (long Put, long Deleted) KeysChanged => (_kv.KeysPut, _kv.KeysDeleted);
 
-    /// <summary>The migration into this store, finished or not, as of the last entry applied. Thread-safe.</summary>
+    /// <summary>
+    /// The import of another store into this one, running or ended, as of the last entry applied; null if there has
+    /// been none. Thread-safe.
+    /// </summary>
     public Migration? Migration => _kv.Migration;
 
     /// <summary>The quotas and their usage as of the last entry applied. Thread-safe.</summary>
@@ -113,9 +120,10 @@ public sealed class KvMachine
     public long BytesUsed => _engine.DataBytes + LeaseBytes;
 
     /// <summary>
-    /// The memory limit for the rows of one result. If null, keys and values are limited to
-    /// <see cref="RangeQuery.AnswerBytesMax"/>. Replicas may use different limits without diverging, because a result
-    /// that reaches <see cref="ResultBytesMin"/> is too large to be recorded in a session anyway.
+    /// The memory limit for the rows of one command's result. If null, keys and values are limited to
+    /// <see cref="RangeQuery.AnswerBytesMax"/>. Replicas may use different limits without diverging: a result becomes
+    /// replicated state only when a session records it, and one that reaches <see cref="ResultBytesMin"/> is too large
+    /// for that.
     /// </summary>
     public long? ResultBytesMax { get; set; }
 
@@ -123,14 +131,15 @@ public sealed class KvMachine
     public long LastResultBytes => _kv.Budget.MemoryBytesUsed;
 
     /// <summary>
-    /// Whether the last entry's result must not be returned, because it may have been recorded for a deleted user of
-    /// the same name. Replicas can disagree on this, so it affects neither the result nor the state hash.
+    /// Whether the last entry's result must be withheld from the client. This happens when a retry finds a recorded
+    /// result that may belong to a deleted user of the same name. Replicas can disagree on this, so it affects neither
+    /// the result nor the state hash.
     /// </summary>
     public bool IsLastResultWithheld { get; private set; }
 
     /// <summary>
-    /// Whether the last entry is a compaction that failed only because an automatic one to free space came first. Its
-    /// sender then gets a success response. Replicas can disagree on this.
+    /// Whether the last entry is a client's compaction that failed only because an automatic compaction to free space
+    /// had already covered its revision. The client then gets a success response. Replicas can disagree on this.
     /// </summary>
     public bool IsLastCompactionAnticipated => _kv.Trims.IsAnticipated;
 
@@ -138,8 +147,8 @@ public sealed class KvMachine
     public bool HasApplied(SessionStamp stamp) => _sessions.ResponseOf(stamp.Client, stamp.Sequence) is not null;
 
     /// <summary>
-    /// Whether a stamp opens a new session or exceeds its session's highest sequence number. Use it only on the
-    /// applying thread.
+    /// Whether the stamp's sequence number is higher than any that its session has seen, or is 1 for a session that
+    /// does not exist yet. Use it only on the applying thread.
     /// </summary>
     public bool IsNew(SessionStamp stamp) =>
         _sessions.SlotOf(stamp.Client) is { } slot ? _sessions.At(slot).Highest < stamp.Sequence : stamp.Sequence == 1;
@@ -151,8 +160,8 @@ public sealed class KvMachine
     public bool IsCorrupt => _alarms.IsCorrupt;
 
     /// <summary>
-    /// Sets the single lease observer. It receives all existing leases at once, and then every grant, renewal and
-    /// removal on the applying thread. After a restore, it receives all leases again.
+    /// Sets the single lease observer. It is called immediately for each existing lease, and then for every grant,
+    /// renewal and removal, on the applying thread. After a restore, it receives all leases again.
     /// </summary>
     public void FollowLeases(Action<LeaseChange> changed)
     {
@@ -189,9 +198,9 @@ public sealed class KvMachine
     public Holder? FindHolder(string user) => _holders.Find(user);
 
     /// <summary>
-    /// Returns the quota refusal that a put or lease grant would get as the next entry, so that a command that is bound
-    /// to fail stays out of the log. Returns null if there is none, and for other commands. Call it on the applying
-    /// thread, between entries.
+    /// Checks whether a quota would refuse a put or lease grant if it were the next entry, so that the node can keep a
+    /// command that is bound to fail out of the log. Returns the refusal, or null if there is none or the command is of
+    /// another kind. Call it on the applying thread, between entries.
     /// </summary>
     /// <param name="user">The already authorized sender; null if it is trusted or authentication is off.</param>
     public CommandResult? PreviewQuotas(Command command, AuthUser? user)
@@ -212,9 +221,10 @@ public sealed class KvMachine
     public bool AreLeasedKeysReadable(AuthUser user) =>
         user.IsRoot || _leases.All.All(lease => user.ReadableKeys.Covers(lease.Keys));
 
-    /// <summary>Applies one entry, in log order. Not visible to views before <see cref="Publish"/>.</summary>
+    /// <summary>Applies the next log entry. Its changes are invisible to readers until <see cref="Publish"/>.</summary>
     /// <remarks>
-    /// An <see cref="AuthChange"/>, or a transaction that reads at an old revision, publishes the entries before it.
+    /// An <see cref="AuthChange"/>, or a transaction that reads at an old revision, first publishes the changes of all
+    /// earlier entries.
     /// </remarks>
     /// <returns>The command's result; default for entries that are not commands.</returns>
     /// <exception cref="InvariantException">
@@ -282,11 +292,12 @@ public sealed class KvMachine
         };
     }
 
-    /// <summary>Replaces all state by a snapshot's.</summary>
+    /// <summary>Replaces all state with that of a snapshot.</summary>
     /// <param name="term">The term of the snapshot's last entry. Only a persistent engine needs it.</param>
     /// <param name="members">The encoded membership as of that entry. Only a persistent engine needs it.</param>
     /// <exception cref="EngineCorruptException">
-    /// The bytes are not a snapshot body. The state is lost then: restore another snapshot, or stop.
+    /// The bytes are not a valid snapshot body. The previous state is already lost, so the caller must restore another
+    /// snapshot or stop.
     /// </exception>
     public void Restore(ByteSource source, Term term = default, ReadOnlySpan<byte> members = default)
     {
@@ -313,8 +324,10 @@ public sealed class KvMachine
         ReportLeases();
     }
 
-    /// <summary>Replaces all state by the files that an <see cref="IFileEngine"/> has received.</summary>
-    /// <returns>False, with nothing changed, if a view stays open.</returns>
+    /// <summary>
+    /// Replaces all state with the database files that an <see cref="IFileEngine"/> received from a peer.
+    /// </summary>
+    /// <returns>False, with nothing changed, if a reader keeps a view of the engine open.</returns>
     public bool TrySwitchToFiles()
     {
         Publish();
@@ -328,7 +341,8 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// Reads the value of <see cref="Kept"/> from an engine, without loading its sessions and leases.
+    /// Reads the last applied entry and the membership (see <see cref="Kept"/>) directly from an engine, without
+    /// loading its sessions and leases.
     /// </summary>
     /// <exception cref="EngineCorruptException">A record is malformed.</exception>
     public static (EntryId Entry, ReadOnlyMemory<byte> Members) KeptBy(IEngine engine) =>
@@ -363,7 +377,7 @@ public sealed class KvMachine
         }
     }
 
-    /// <summary>The users and roles as they would be after these commands. This machine is not changed.</summary>
+    /// <summary>Returns the users and roles that these commands would produce, without changing this machine.</summary>
     public AuthState PreviewAuth(IEnumerable<Command> commands)
     {
         using var engine = MemoryEngine.Create();
@@ -395,7 +409,7 @@ public sealed class KvMachine
         Invariant.Holds(!input.IsFailed, "A command in the log has a well-formed envelope of a known version.");
         var refusal = envelope.Authenticate(Auth, out var user);
         _kv.User = user;
-        // From cluster version 6 on, a denied command opens no session, so it cannot evict another user's.
+        // From cluster version 6 on, a denied command opens no session, since that could evict another user's session.
         var opensForRefused = ClusterVersion < Kv.ClusterVersion.Quotas;
         if (refusal is not CommandStatus.Ok)
         {
@@ -422,13 +436,15 @@ public sealed class KvMachine
         {
             if (user is not null && envelope.IsBlindPut && result != new CommandResult(result.Status, result.Revision))
             {
-                return new CommandResult(CommandStatus.SequenceReused, _kv.Revision); // A forged fingerprint.
+                // A put without ReturnPrevious yields only a status and a revision. So this result belongs to another
+                // command, whose fingerprint the sender has forged.
+                return new CommandResult(CommandStatus.SequenceReused, _kv.Revision);
             }
 
             IsLastResultWithheld =
                 user is not null && result.Revision != 0 && MayBeOfFormerUser(stamp, user, result, envelope, input);
 
-            // A refusal was not recorded under this sequence, so it has no revision of its own.
+            // Revision 0 marks a refusal by the session table instead of a recorded result. Add the current revision.
             return result.Revision == 0 ? result with { Revision = _kv.Revision } : result;
         }
 
@@ -439,7 +455,8 @@ public sealed class KvMachine
                 break;
             case CommandStatus.SpaceExceeded or CommandStatus.ClusterCorrupt or CommandStatus.PermissionDenied
                 or CommandStatus.Migrating:
-                // Open the session for the next command, but record no response, so that a retry of this one can run.
+                // Open the session so that the client's next command finds it. Record no result, so that a retry of
+                // this command can still run.
                 _kv.OpenSession(stamp, index);
                 break;
             default:
@@ -451,10 +468,10 @@ public sealed class KvMachine
     }
 
     /// <summary>
-    /// Whether a recorded result may belong to a deleted user with the sender's name, since a fingerprint covers only
-    /// the name. Storing the difference would need a new cluster version, but this replica knows it if it applied the
-    /// user's creation or the original command. Otherwise it withholds stored data from a user who may not run the
-    /// command.
+    /// Whether a recorded result may belong to a deleted user who had the sender's name. The command's fingerprint
+    /// cannot show this, because it covers only the name, and replicating more would need a new cluster version. If
+    /// this replica applied the user's creation or the original command, it compares their auth revisions. Otherwise it
+    /// returns true if the result holds stored data and the sender is not permitted to run the command.
     /// </summary>
     private bool MayBeOfFormerUser(
         SessionStamp stamp, AuthUser user, in CommandResult result, in CommandEnvelope envelope, ByteReader body)
@@ -479,13 +496,16 @@ public sealed class KvMachine
         Invariant.Holds(command is not null && input.IsComplete, "A command in the log is known and well formed.");
         if (envelope.Session is not null && command is Txn { SortsByOmittedValues: true })
         {
-            // A truncated result may be small enough to be recorded, so all replicas must truncate it identically.
+            // Use the fixed limit. Such a result may be small enough for the session to record even when it is
+            // truncated, so all replicas must truncate it identically.
             _kv.Budget = ResponseBudget.Fixed;
         }
 
         if (command is AuthChange or ImportAuth)
         {
-            Publish(); // A grant must not expose rows that earlier entries have deleted.
+            // Publish first: a new permission takes effect at once, and must not expose rows that earlier entries have
+            // deleted.
+            Publish();
         }
 
         var isDenied = _kv.User is { } user && !user.Permits(command, _leases);

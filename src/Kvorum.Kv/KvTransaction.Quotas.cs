@@ -6,11 +6,12 @@ internal sealed partial class KvTransaction
     public QuotaTable Quotas { get; } = new(engine);
 
     /// <summary>
-    /// The <see cref="Holder.Name"/> that owns the leases and sessions which the running command creates.
+    /// The name of the user who owns the leases and sessions that the running command creates. It is empty if there is
+    /// no user, or before cluster version 6.
     /// </summary>
     private string Owner => User is { } user && ClusterVersion >= Kv.ClusterVersion.Quotas ? user.Name : "";
 
-    /// <summary>The sender, if the limits for users apply to it.</summary>
+    /// <summary>The sender's name if per-user limits apply to it; otherwise null, as for root.</summary>
     private string? LimitedUser => User is { IsRoot: false } && Owner is { Length: > 0 } name ? name : null;
 
     public void Set(Quota quota)
@@ -25,7 +26,7 @@ internal sealed partial class KvTransaction
     public CommandResult? RefusalOf(QuotaExcess? excess) =>
         excess is null ? null : new CommandResult(CommandStatus.QuotaExceeded, Revision, Detail: excess);
 
-    /// <returns>Null if the key may get a value of this length.</returns>
+    /// <returns>The refusal, or null if the prefix quotas allow a value of this length for the key.</returns>
     public CommandResult? RefuseWrite(ReadOnlySpan<byte> key, int length)
     {
         for (var use = Quotas.State.Find(key); use is not null; use = use.Parent)
@@ -42,15 +43,16 @@ internal sealed partial class KvTransaction
     }
 
     /// <summary>
-    /// Whether the key is the only one on its <see cref="OwnLease"/>, and the sender holds that lease and is subject to
-    /// quotas. A put with a new TTL then frees the lease.
+    /// Whether a put with a TTL would replace one of the sender's leases instead of adding one. That is so if the key
+    /// is alone on the lease that an earlier such put created (<see cref="OwnLease"/>), and the sender owns that lease.
+    /// Always false for a sender without per-user limits.
     /// </summary>
     public bool HasOwnLease(ReadOnlySpan<byte> key) =>
         LimitedUser is { } user && engine.TryGetNewest(key, out var row)
         && FindLease(row.Header.Lease) is { Keys.Count: 1 } lease && lease.Owner.Name == user
         && OwnLease.IsOf(key, lease.Id);
 
-    /// <param name="replaced">How many of the sender's leases end with the command.</param>
+    /// <param name="replaced">The number of the sender's leases that the same command will revoke.</param>
     /// <returns>The refusal, or null if the sender may create this many leases.</returns>
     public CommandResult? RefuseLeases(int count, int replaced = 0)
     {

@@ -16,12 +16,12 @@ internal sealed partial class KvTransaction(
     private readonly ListBuffer _list = new();
 
     /// <summary>
-    /// Per-key TTL leases whose keys were detached. They are revoked only after the command, because a later operation
-    /// of the same transaction may still use one.
+    /// The leases that a put with a TTL created for one key, and from which that key was detached. They are revoked
+    /// only after the command, because a later operation of the same transaction may still use one.
     /// </summary>
     private readonly Queue<long> _detachedLeases = new();
 
-    /// <summary>Revision before the command that is running.</summary>
+    /// <summary>The store's revision before the running command.</summary>
     private long _before = engine.Revision;
 
     /// <summary>The number of writes by the running command, which is also the next write's sub-revision.</summary>
@@ -54,7 +54,7 @@ internal sealed partial class KvTransaction(
 
     public required AuthTable Auth { get; init; }
 
-    /// <summary>The sender of the running command; null if it is trusted or authentication is off.</summary>
+    /// <summary>The sender of the running command; null if the node itself sent it or authentication is off.</summary>
     public AuthUser? User { get; set; }
 
     /// <summary>The current cluster version. Thread-safe.</summary>
@@ -89,7 +89,7 @@ internal sealed partial class KvTransaction(
     /// </summary>
     public RangeCounts? Counts { get; set; }
 
-    /// <summary>Where appends build their deltas.</summary>
+    /// <summary>The reusable buffer in which an append encodes its change to a list.</summary>
     public ListBuffer DeltaBuffer { get; } = new();
 
     /// <summary>Finishes the previous command and starts the next one.</summary>
@@ -101,7 +101,9 @@ internal sealed partial class KvTransaction(
         _appliedBefore = appliedBefore;
     }
 
-    /// <summary>Continues from a snapshot that was loaded into the engine.</summary>
+    /// <summary>
+    /// Resets the context to the state that the engine holds, after a snapshot or a restart loaded it.
+    /// </summary>
     public void Reset(LogIndex applied, long revision, long compactedRevision, ulong hash)
     {
         _before = revision;
@@ -115,7 +117,9 @@ internal sealed partial class KvTransaction(
 
     public override bool TryGet(ReadOnlySpan<byte> key, out Row row) => engine.TryGetNewest(key, out row);
 
-    /// <summary>A key's row for the response; null when there is none, or it exceeds the budget.</summary>
+    /// <summary>
+    /// Copies a key's row for the response; null if the key is missing or the row exceeds the response's size limit.
+    /// </summary>
     public KeyValue? Get(ReadOnlySpan<byte> key) =>
         engine.TryGetNewest(key, out var row) ? Budget.TryCopy(row, isOfRange: false) : null;
 
@@ -129,7 +133,9 @@ internal sealed partial class KvTransaction(
         Put(key, value, lease, isUpdate, row.Header);
     }
 
-    /// <param name="previous">The key's latest row, or an empty list of version 0. Its lease is kept.</param>
+    /// <param name="previous">
+    /// The key's latest row, or an empty list with version 0 for a new key. The key keeps its lease.
+    /// </param>
     public void Append(ReadOnlySpan<byte> key, in Row previous, ListDelta delta)
     {
         var before = previous.Header;
@@ -175,7 +181,7 @@ internal sealed partial class KvTransaction(
         return true;
     }
 
-    /// <param name="previous">The deleted rows, if requested, as far as they fit the response.</param>
+    /// <param name="previous">The deleted rows that fit in the response; null unless they were requested.</param>
     /// <returns>How many keys were deleted.</returns>
     public long DeleteRange(in KeyRange range, bool returnPrevious, out KeyValue[]? previous)
     {
@@ -185,7 +191,7 @@ internal sealed partial class KvTransaction(
         var next = range;
         do
         {
-            // The engine may not change under a scan, so the keys are gathered first, a bounded number at a time.
+            // The engine must not be modified during a scan, so collect a batch of keys first and then delete them.
             visitor.Keys.Clear();
             engine.ScanNewest(next, ref visitor);
             foreach (var key in visitor.Keys)
@@ -223,7 +229,9 @@ internal sealed partial class KvTransaction(
         records?.Stage(migration);
     }
 
-    /// <summary>Makes a revision the newest without writing; the next write gets the one after it.</summary>
+    /// <summary>
+    /// Advances the store to this revision without writing. The next write gets the following revision.
+    /// </summary>
     public void SkipTo(long revision)
     {
         _before = revision;
@@ -338,7 +346,7 @@ internal sealed partial class KvTransaction(
         LeaseChanged?.Invoke(new LeaseChange(lease.Id, lease.TtlSeconds, lease.RenewedAt));
     }
 
-    /// <summary>Ends a lease and deletes its keys.</summary>
+    /// <summary>Revokes a lease and deletes its keys.</summary>
     /// <returns>How many keys were deleted.</returns>
     public long End(Lease lease)
     {
@@ -372,7 +380,8 @@ internal sealed partial class KvTransaction(
     public void OpenSession(SessionStamp stamp, LogIndex index) => sessions.Open(stamp, Owner, index, ref _hash);
 
     /// <summary>
-    /// A view of the state before this command, for reads at an old revision. The command has not written yet.
+    /// Opens a view of the state before this command, for reads at an old revision. The first call must precede the
+    /// command's first write.
     /// </summary>
     public override IEngineView OpenHistory()
     {
@@ -384,7 +393,7 @@ internal sealed partial class KvTransaction(
         Invariant.Holds(_writes == 0, "A partly applied command is never published.");
         if (engine.Applied != _appliedBefore)
         {
-            // Entries are committed before they are applied, so showing them to views early does no harm.
+            // Publish the earlier entries so that the view includes them. That is safe, since they are committed.
             records?.StageState();
             Quotas.StageUse();
             engine.Publish(_appliedBefore, _before);

@@ -25,7 +25,10 @@ public static class AuthLimits
     /// <summary>The limit on the estimated memory of all users, roles, permissions and their indexes: 16 MiB.</summary>
     public const int BytesMax = 16 << 20;
 
-    /// <summary>The bytes charged per permission to a user with several roles, whose key sets must be merged.</summary>
+    /// <summary>
+    /// The memory charged per permission for a user with several roles, whose key ranges must be merged into a separate
+    /// index.
+    /// </summary>
     internal const long MergedBytes = 32;
 
     /// <returns>

@@ -4,7 +4,7 @@ using System.Text.Unicode;
 
 namespace Kvorum.Kv;
 
-/// <summary>Validates <see cref="AuthRecord"/>s and assembles their state.</summary>
+/// <summary>Validates stored <see cref="AuthRecord"/>s and builds an <see cref="AuthState"/> from them.</summary>
 internal sealed class AuthLoader
 {
     private readonly List<AuthRole> _roles = [];

@@ -5,7 +5,8 @@ using System.Text;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// One stored part of an <see cref="AuthState"/>, the same in snapshots, engines and the state hash (docs/formats.md).
+/// One encoded part of an <see cref="AuthState"/>: the settings, a role, a user or a token. Snapshots, engines and the
+/// state hash all use this encoding (docs/formats.md).
 /// </summary>
 /// <param name="Content">Empty for a deletion.</param>
 internal readonly record struct AuthRecord(byte[] Id, byte[] Content)

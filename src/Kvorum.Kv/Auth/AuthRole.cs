@@ -12,14 +12,16 @@ public sealed class AuthRole(string name, IReadOnlyList<KeyPermission> permissio
     public IReadOnlyList<KeyPermission> Permissions { get; } = [.. permissions];
 
     /// <summary>
-    /// The estimated memory of the role and both key sets. It counts against <see cref="AuthLimits.BytesMax"/>.
+    /// The estimated memory of the role, including its indexes of readable and writable keys. It counts against
+    /// <see cref="AuthLimits.BytesMax"/>.
     /// </summary>
     internal long Bytes { get; } = 256 + (2 * name.Length)
         + permissions.Sum(permission => 288L + (5 * permission.Key.Length) + (3 * permission.End.Length));
 
     internal long EncodedBytes { get; } = permissions.Sum(permission => (long)permission.EncodedBytes);
 
-    // Built on first use, so that a series of grants does not sort each time. Racing threads build equal sets.
+    // The key sets are built on first use, so that a series of grants does not sort them each time. No lock is needed,
+    // because racing threads build equal sets.
     internal KeySet ReadableKeys => field ??= KeySet.Of(Permissions, KeyAccess.Read);
 
     internal KeySet WritableKeys => field ??= KeySet.Of(Permissions, KeyAccess.Write);

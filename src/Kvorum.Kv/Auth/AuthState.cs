@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>A login. Only the digest of the token is replicated.</summary>
+/// <summary>The user and expiry of a login token. Of the token itself, only a digest is replicated.</summary>
 /// <param name="ExpiresAt">Unix time in milliseconds.</param>
 public readonly record struct AuthToken(string User, long ExpiresAt);
 
@@ -19,10 +19,13 @@ public sealed class AuthState
 
     public bool IsEnabled { get; private set; }
 
-    /// <summary>Starts at 1 and rises with each change of a user or role, and on disabling, as in etcd.</summary>
+    /// <summary>
+    /// The auth revision. As in etcd, it starts at 1, and increases whenever a user or role changes or authentication
+    /// is disabled.
+    /// </summary>
     public ulong Revision { get; private set; } = 1;
 
-    /// <summary>Authenticates members on each other's client ports; 0 until it is set.</summary>
+    /// <summary>The secret with which members authenticate on each other's client ports; 0 until it is set.</summary>
     public UInt128 MemberSecret { get; private set; }
 
     /// <summary>The users, sorted by the UTF-8 bytes of their names.</summary>

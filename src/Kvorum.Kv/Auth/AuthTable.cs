@@ -100,7 +100,10 @@ internal sealed class AuthTable(Action<AuthRecord> changed)
         return Publish(next);
     }
 
-    /// <summary>Drops expired tokens. If the table is still full, the user with the most tokens loses one.</summary>
+    /// <summary>
+    /// Drops expired tokens. If the table is still full, it also drops the earliest-expiring token of the user who has
+    /// the most.
+    /// </summary>
     public void EvictTokens(long now)
     {
         _state = Drop(_state, _byExpiry.TakeWhile(token => token.ExpiresAt < now));

@@ -7,7 +7,7 @@ public sealed class AuthUser
 {
     private readonly AuthRole[] _resolved;
 
-    /// <summary>A user for <see cref="AuthState.Create"/>, which resolves the role names.</summary>
+    /// <summary>Creates a user to pass to <see cref="AuthState.Create"/>, which resolves the role names.</summary>
     public AuthUser(string name, string? passwordHash, IEnumerable<string> roles, ulong credentialRevision)
         : this(name, passwordHash, [.. roles.Distinct().Order(NameOrder.Instance)], credentialRevision, [])
     {
@@ -56,7 +56,7 @@ public sealed class AuthUser
     private KeySet WritableKeys => field ??= KeySet.Union(Array.ConvertAll(_resolved, role => role.WritableKeys));
 
     /// <summary>Whether the user's roles together cover a key, or all of a range. Logarithmic time.</summary>
-    /// <param name="end">As <see cref="KeyPermission.End"/>.</param>
+    /// <param name="end">etcd's range_end, as in <see cref="KeyPermission.End"/>.</param>
     public bool Permits(KeyAccess access, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => IsRoot
         || (((access & KeyAccess.Read) == 0 || ReadableKeys.Covers(key, end))
             && ((access & KeyAccess.Write) == 0 || WritableKeys.Covers(key, end)));

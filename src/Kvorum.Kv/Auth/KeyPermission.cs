@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>What a permission allows. The numbers are stored.</summary>
+/// <summary>The access that a permission grants. The numeric values are persisted.</summary>
 [Flags]
 public enum KeyAccess : byte
 {
@@ -24,7 +24,9 @@ public sealed record KeyPermission(KeyAccess Access, ReadOnlyMemory<byte> Key, R
     internal bool IsGrantable =>
         Access != KeyAccess.None && !Key.IsEmpty && Ranges.Contains(Key.Span, End.Span, Key.Span);
 
-    /// <summary>Copies the bytes, so that a stored permission does not keep a log buffer alive.</summary>
+    /// <summary>
+    /// Decodes a permission. It copies the keys, so that a stored permission does not keep a log buffer alive.
+    /// </summary>
     internal static KeyPermission Read(ref ByteReader input) => new(
         (KeyAccess)input.U8AtMost((byte)KeyAccess.ReadWrite), input.Span(input.U16()).ToArray(),
         input.Span(input.U16()).ToArray());

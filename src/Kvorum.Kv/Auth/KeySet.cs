@@ -128,7 +128,8 @@ internal sealed class KeySet
     }
 
     /// <summary>
-    /// Counts the smaller heads by a branchless binary search, since random keys defeat branch prediction.
+    /// Counts the values in <c>_heads</c> that are below <paramref name="head"/>. The binary search is branchless,
+    /// because random keys defeat branch prediction.
     /// </summary>
     private int CountHeadsBelow(ulong head)
     {

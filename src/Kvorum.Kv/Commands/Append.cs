@@ -34,7 +34,7 @@ public sealed record Append(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Item)
         return new Append(input.Memory(keyLength), input.Memory(itemLength));
     }
 
-    /// <summary>Whether the append would succeed on the state as it is now; changes nothing.</summary>
+    /// <summary>Returns the status that the append would have on the current state, without changing it.</summary>
     internal CommandStatus Check(KvTransaction kv, out int listLength)
     {
         var status = TryBuild(kv, out _, out var delta);

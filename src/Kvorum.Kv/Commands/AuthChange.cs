@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>What an <see cref="AuthChange"/> does. The numbers are in the log.</summary>
+/// <summary>The operation of an <see cref="AuthChange"/>. The numeric values are stored in the log.</summary>
 public enum AuthAction : byte
 {
     Enable = 0,
@@ -17,8 +17,8 @@ public enum AuthAction : byte
 }
 
 /// <summary>
-/// Changes a user or role, or turns authentication on or off, with the checks of etcd's Auth service in their order.
-/// Needs <see cref="ClusterVersion.Authentication"/>, and the root role while authentication is on.
+/// Changes a user or role, or turns authentication on or off. It makes the same checks as etcd's Auth service, in the
+/// same order. It needs <see cref="ClusterVersion.Authentication"/>, and the root role while authentication is on.
 /// </summary>
 public sealed record AuthChange(AuthAction Action) : Command
 {
@@ -45,7 +45,7 @@ public sealed record AuthChange(AuthAction Action) : Command
         or { Action: AuthAction.DeleteRole, Role: AuthRole.Root }
         or { Action: AuthAction.RevokeRole, User: AuthRole.Root, Role: AuthRole.Root };
 
-    /// <summary>Omits the password hash.</summary>
+    /// <summary>Describes the command without revealing the password hash.</summary>
     public override string ToString() => $"{nameof(AuthChange)} {{ Action = {Action}, User = {User}, Role = {Role} }}";
 
     internal static AuthChange Read(ref ByteReader input) =>

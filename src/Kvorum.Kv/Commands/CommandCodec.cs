@@ -41,7 +41,8 @@ public static class CommandCodec
     }
 
     /// <summary>
-    /// Reads a command; byte fields are slices of <paramref name="input"/>. False on malformed bytes.
+    /// Decodes a command, whose byte fields are slices of <paramref name="input"/>. Returns false if the input is
+    /// malformed.
     /// </summary>
     public static bool TryDecode(ReadOnlyMemory<byte> input, out Command? command)
     {

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The memory that a command would take if it were applied to a view, found without building its response. An
-/// estimate: other commands may be applied first.
+/// Estimates the memory that a command would need, from a view of the store and without building the response. It is
+/// not exact, because other commands may be applied first.
 /// </summary>
 public struct CommandCost
 {
@@ -18,7 +18,10 @@ public struct CommandCost
     /// <summary>The part of <see cref="GrowthBytes"/> that leases take.</summary>
     public long LeaseBytes { get; private set; }
 
-    /// <summary>Bytes that deleted keys add until the history is compacted; counted only on request.</summary>
+    /// <summary>
+    /// The bytes that the tombstones of deleted keys take until compaction; 0 unless <see cref="Of"/> was asked to
+    /// count them.
+    /// </summary>
     public long TombstoneBytes { get; private set; }
 
     /// <summary>The memory for the response's rows. Counting stops once the response limits are exceeded.</summary>
@@ -111,7 +114,8 @@ public struct CommandCost
             Read(operation.Range, view);
         }
 
-        GrowthBytes += GrowthBytes == 0 && txn.HasPuts ? txn.BodySize : 0; // The other branch may run after all.
+        // If only the other branch has puts, still charge for them: the compares may differ when the entry is applied.
+        GrowthBytes += GrowthBytes == 0 && txn.HasPuts ? txn.BodySize : 0;
     }
 
     private void Grow(long rowBytes, long leaseBytes)

@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 namespace Kvorum.Kv;
 
 /// <summary>The header before a command's body: its kind, session and sender.</summary>
-/// <param name="User">UTF-8; empty without <see cref="CommandFlags.User"/>.</param>
+/// <param name="User">The sender's name in UTF-8; empty unless <see cref="CommandFlags.User"/> is set.</param>
 internal readonly record struct CommandEnvelope(
     CommandKind Kind, CommandFlags Flags, SessionStamp? Session, ReadOnlyMemory<byte> User, ulong AuthRevision)
 {
@@ -43,8 +43,8 @@ internal readonly record struct CommandEnvelope(
 
     /// <summary>
     /// Hashes the command and its user, to detect a sequence number that is reused for another command or by another
-    /// user. Collisions of <see cref="StateHash"/> can be constructed, so SHA-256 is used for a user's command that can
-    /// return stored data.
+    /// user. An attacker could construct collisions of the fast <see cref="StateHash"/> to read another user's result,
+    /// so SHA-256 is used for any user's command that can return stored data.
     /// </summary>
     public ulong Fingerprint(ReadOnlySpan<byte> body)
     {

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>Numbers of commands in the log. Stable, never reused.</summary>
+/// <summary>The type of a command. The values are stored in the log, so they are never changed or reused.</summary>
 public enum CommandKind : byte
 {
     Put = 1,
@@ -47,7 +47,9 @@ internal enum CommandFlags : byte
     /// <summary>A user name and an auth revision precede the body.</summary>
     User = 32,
 
-    /// <summary>The sender is <see cref="AuthIdentity.Trusted"/>. Excludes <see cref="User"/>.</summary>
+    /// <summary>
+    /// The sender is <see cref="AuthIdentity.Trusted"/>. It cannot be combined with <see cref="User"/>.
+    /// </summary>
     Trusted = 64,
 
     /// <summary>Compact: a member proposed the compaction to free space.</summary>

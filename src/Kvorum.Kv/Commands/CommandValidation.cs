@@ -38,7 +38,7 @@ public static class CommandValidation
             : $"command: expected at most {limits.CommandBytes} bytes, found {size}";
     }
 
-    /// <summary>Checks a query as <see cref="Check(Command)"/> does a command.</summary>
+    /// <summary>Validates a range query. Returns null if it is valid, and otherwise a message.</summary>
     public static string? CheckQuery(RangeQuery query)
     {
         ArgumentNullException.ThrowIfNull(query);

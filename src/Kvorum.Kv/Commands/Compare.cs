@@ -72,14 +72,16 @@ public sealed record Compare(ReadOnlyMemory<byte> Key, CompareTarget Target, Com
             : compare with { Number = input.I64() };
     }
 
-    /// <summary>Whether the condition holds on the state as it is now.</summary>
+    /// <summary>Whether the condition holds in the given state.</summary>
     internal bool Holds(KvState kv)
     {
         var tally = new WorkTally(long.MaxValue);
         return Holds(kv, ref tally);
     }
 
-    /// <param name="tally">Counts the rows that are examined. Beyond its maximum the result is false.</param>
+    /// <param name="tally">
+    /// Counts the examined rows. If it exceeds its limit, the comparison stops and is false.
+    /// </param>
     internal bool Holds(KvState kv, ref WorkTally tally)
     {
         if (RangeEnd.IsEmpty)

@@ -7,7 +7,10 @@ public sealed record ExpireSessions(ulong LastUsedBefore) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.Fair;
 
-    /// <summary>Spares users whose sessions take less memory than the average. From cluster version 6 on.</summary>
+    /// <summary>
+    /// Whether to keep the sessions of users who use less session memory than the average user. Needs cluster version
+    /// 6.
+    /// </summary>
     public bool IsFair { get; init; }
 
     public override CommandKind Kind => CommandKind.ExpireSessions;

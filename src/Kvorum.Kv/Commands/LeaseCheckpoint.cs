@@ -6,8 +6,8 @@ public readonly record struct LeaseLeft(long Id, ulong RenewedAt, long Seconds);
 
 /// <summary>
 /// Records the remaining TTLs of leases, as measured by the proposing leader (etcd: LeaseCheckpointRequest). Without
-/// it, every restart would reset a lease to its full TTL. Like <see cref="LeaseExpire"/>, it has no effect on a lease
-/// that was renewed since, or if it is appended in another term.
+/// it, every restart would reset a lease to its full TTL. Like <see cref="LeaseExpire"/>, it does not affect a lease
+/// that was renewed since the measurement, and does nothing if its log entry's term is not <paramref name="Term"/>.
 /// </summary>
 /// <param name="Leases">At most <see cref="LeasesMax"/>.</param>
 /// <param name="Term">The term in which it was proposed.</param>

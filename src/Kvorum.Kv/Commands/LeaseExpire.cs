@@ -1,8 +1,9 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Revokes a lease that has expired by the proposing leader's clock. It has no effect if the lease was renewed since,
-/// or if it is appended in another term, whose leader has its own clock (etcd #15247).
+/// Revokes a lease that has expired by the proposing leader's clock. It does nothing if the lease has been renewed in
+/// the meantime. It also does nothing if its log entry's term is not <paramref name="Term"/>, because a new leader
+/// measures expiry by its own clock (etcd #15247).
 /// </summary>
 /// <param name="RenewedAt">The log index of the grant or renewal from which the time was measured.</param>
 /// <param name="Term">The term in which it was proposed.</param>

@@ -2,7 +2,7 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// Creates a lease (etcd v3 API, LeaseGrantRequest) without incrementing the revision. Keys attached to the lease are
-/// deleted when it ends. <see cref="CommandResult.Count"/> is the granted TTL.
+/// deleted when it expires or is revoked. <see cref="CommandResult.Count"/> is the granted TTL.
 /// </summary>
 /// <param name="Id">The lease id, chosen by the proposer; never 0.</param>
 /// <param name="TtlSeconds">1 to <see cref="TtlSecondsMax"/>.</param>

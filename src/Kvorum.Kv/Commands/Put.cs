@@ -79,8 +79,8 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     }
 
     /// <summary>
-    /// Returns the status that the put would have in a transaction. As in etcd, the key is checked before the lease
-    /// there, and after it for a standalone put.
+    /// Returns the status that the put would have in a transaction. As in etcd, a transaction reports a missing key
+    /// before a missing lease, while a standalone put reports the lease first.
     /// </summary>
     internal CommandStatus Check(KvTransaction kv) =>
         (KeepsValue || KeepsLease) && !kv.TryGet(Key.Span, out _) ? CommandStatus.KeyNotFound
@@ -96,7 +96,7 @@ public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) :
     internal CommandResult ApplyChecked(KvTransaction kv) =>
         Apply(kv, Key.Span, Value.Span, Lease, TtlSeconds, BodyFlags);
 
-    /// <returns>The refusal, or null if the limits allow both the value and the lease for its TTL.</returns>
+    /// <returns>The refusal, or null if the quotas allow the value and, for a put with a TTL, its new lease.</returns>
     internal static CommandResult? Refuse(
         KvTransaction kv, ReadOnlySpan<byte> key, int length, long ttlSeconds, CommandFlags flags) =>
         (ttlSeconds == 0 ? null : kv.RefuseLeases(1, replaced: kv.HasOwnLease(key) ? 1 : 0))

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>What a <see cref="TokenChange"/> does. The numbers are in the log.</summary>
+/// <summary>The operation of a <see cref="TokenChange"/>. The numeric values are stored in the log.</summary>
 public enum TokenAction : byte
 {
     /// <summary>Adds a token for the sender, and drops expired ones.</summary>
@@ -30,7 +30,7 @@ public sealed record TokenChange(TokenAction Action, UInt128 Digest, long Now = 
 
     internal override int BodySize => 1 + 16 + 8 + 8;
 
-    /// <summary>Omits the digest.</summary>
+    /// <summary>Describes the command without revealing the token's digest.</summary>
     public override string ToString() => $"{nameof(TokenChange)} {{ Action = {Action} }}";
 
     internal static TokenChange Read(ref ByteReader input) =>

@@ -1,9 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Detects a client's compaction that fails only because a trim (an automatic compaction to free space) came first. It
-/// covers only the entries that this replica applied since it started, so it is not replicated state. The client still
-/// gets "compacted" if the trim arrived in a snapshot or in engine files, or if a retry receives the stored result.
+/// Detects a client's compaction that fails only because a trim (an automatic compaction to free space) came first, so
+/// that the node can report success instead. It knows only the entries that this replica has applied since it started,
+/// so it is not replicated state. The client still gets the "compacted" error if the replica received the trim's effect
+/// in a snapshot, or if a retry returns the recorded result.
 /// </summary>
 internal sealed class TrimHistory
 {

@@ -67,7 +67,7 @@ public sealed record Txn(
         operation.Range is { KeysOnly: true, SortTarget: SortTarget.Value }
         || operation.Txn is { SortsByOmittedValues: true });
 
-    /// <summary>Whether an operation of either branch, at this level, matches.</summary>
+    /// <summary>Whether any operation of either branch matches, without descending into nested transactions.</summary>
     internal bool Any(Func<TxnOperation, bool> matches) => Then.Any(matches) || Else.Any(matches);
 
     internal override int BodySize

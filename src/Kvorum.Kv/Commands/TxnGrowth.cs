@@ -9,7 +9,7 @@ internal sealed class TxnGrowth(KvTransaction kv)
     private readonly List<(ReadOnlyMemory<byte> Key, PrefixUse Use, Growth Growth)> _writes = [];
     private readonly KeyRanges _deletes = new();
 
-    /// <summary>The quotas that the writes fall under, in the order in which they were met.</summary>
+    /// <summary>The prefix quotas that the writes fall under, in order of first use.</summary>
     private readonly List<PrefixUse> _uses = [];
 
     /// <summary>The net growth per quota. It is never enumerated, because its order is not deterministic.</summary>

@@ -1,8 +1,8 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// The rule that a transaction puts no key twice, and no key into a range the same branch deletes (etcd v3 API,
-/// TxnRequest). Branches of one nested transaction exclude each other, so they may share keys.
+/// Checks that a transaction puts no key twice, and no key into a range that the same branch deletes (etcd v3 API,
+/// TxnRequest). Only one branch of a nested transaction runs, so its two branches may use the same keys.
 /// </summary>
 /// <remarks>
 /// As in etcd, the order of operations on one level does not matter. Among nested transactions, a delete conflicts only

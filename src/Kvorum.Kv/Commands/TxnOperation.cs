@@ -27,7 +27,7 @@ public sealed record TxnOperation
     /// <summary>The operation's command; null for a range read.</summary>
     internal Command? Command => (Command?)Put ?? (Command?)Append ?? (Command?)DeleteRange ?? Txn;
 
-    /// <summary>The key this operation puts; false when it puts none.</summary>
+    /// <summary>Gets the key of a put or an append; false for any other operation.</summary>
     internal bool TryGetPutKey(out ReadOnlyMemory<byte> key)
     {
         key = Put is not null ? Put.Key : Append is not null ? Append.Key : default;

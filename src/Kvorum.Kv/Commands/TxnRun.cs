@@ -11,10 +11,12 @@ internal enum RangePlan
     /// <summary>Reads from a view. Used at an old revision, and in a read-only transaction.</summary>
     View,
 
-    /// <summary>Needs only <see cref="RangeCounts"/>.</summary>
+    /// <summary>Reads no rows, and takes the number of keys from <see cref="RangeCounts"/>.</summary>
     Count,
 
-    /// <summary>Visits the newest state up to the limit, and takes the count from <see cref="RangeCounts"/>.</summary>
+    /// <summary>
+    /// Scans the newest state only up to the query's limit, and takes the total from <see cref="RangeCounts"/>.
+    /// </summary>
     Forward,
 
     /// <summary>
@@ -65,7 +67,7 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
     /// </summary>
     private CommandStatus _readStatus;
 
-    /// <returns>Null if the transaction can run.</returns>
+    /// <returns>The result with which the transaction fails, or null if it can run.</returns>
     public CommandResult? Refuse(Txn txn)
     {
         if (writer?.RefuseWork(txn) is { } refusal)
@@ -249,6 +251,8 @@ internal sealed class TxnRun(KvState kv, KvTransaction? writer) : IDisposable
             RangePlan.Scan or RangePlan.Forward => query.Execute(kv),
             _ => query.Execute(kv.OpenHistory(), ref kv.Budget) with { Revision = kv.Revision },
         };
-        return isCounted ? result with { Count = Writer.Counts!.Of(range) } : result; // Set before the first operation.
+
+        // Execute(Txn) sets Counts before the first operation if any range is counted, so it is not null here.
+        return isCounted ? result with { Count = Writer.Counts!.Of(range) } : result;
     }
 }

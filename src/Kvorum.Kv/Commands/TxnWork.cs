@@ -5,10 +5,12 @@ namespace Kvorum.Kv;
 /// operations that will run. It counts only quantities that are equal on every replica.
 /// </summary>
 /// <remarks>
-/// Two kinds of work are free, because each takes at most one pass over the store, however often it is requested:
-/// deleting a key, and <see cref="RangeCounts"/>.
+/// Deleting keys and counting them with <see cref="RangeCounts"/> are not charged. Each takes at most one pass over the
+/// store, however many operations request it.
 /// </remarks>
-/// <param name="quota">Null for the default limit, which grows with the largest range.</param>
+/// <param name="quota">
+/// The user's work limit; null for the default, which grows with the transaction's largest range.
+/// </param>
 internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterVersion)
 {
     /// <summary>The default limit allows this many passes over the transaction's largest range.</summary>
@@ -22,7 +24,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
     private long _units;
     private long _limit = quota ?? UserQuota.WorkDefaultMin;
 
-    /// <summary>Null while the transaction is within its limit.</summary>
+    /// <summary>Describes by how much the work exceeds the limit; null while it is within the limit.</summary>
     public QuotaExcess? Excess => _units > _limit ? new(QuotaResource.Work, user, _units, _limit) : null;
 
     /// <returns>Null if the transaction needs no measuring.</returns>
@@ -35,11 +37,14 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
             : new TxnWork(kv, user, quota, clusterVersion);
     }
 
-    /// <summary>Evaluates a comparison; false if that exceeds the limit.</summary>
+    /// <summary>
+    /// Evaluates a comparison and charges its work. Returns false if it fails or exceeds the work limit.
+    /// </summary>
     public bool Holds(Compare compare)
     {
-        // The tally counts a single key, but Add does not, so it must not end that comparison. At version 7 it does,
-        // and a true comparison that exactly reaches the quota is false. Those logs must replay unchanged.
+        // Give a single-key comparison an unlimited tally. The tally counts one unit for the key, which Add does not
+        // charge, so a limited tally could abort a comparison that is within the quota. Cluster version 7 has that
+        // fault: a true comparison that exactly reaches the quota is false. Its logs must replay unchanged.
         var tally = compare.RangeEnd.IsEmpty && clusterVersion >= ClusterVersion.ExactWorkQuota
             ? new WorkTally(long.MaxValue)
             : Begin();
@@ -48,7 +53,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
         return holds && Excess is null;
     }
 
-    /// <summary>Adds a write that reads the key's stored value.</summary>
+    /// <summary>Charges for a write that also reads the key's stored value.</summary>
     public void AddValue(ReadOnlyMemory<byte> key) => AddRead(new RangeQuery(key, default), RangePlan.Scan, null);
 
     /// <param name="written">The keys that earlier operations of the transaction write.</param>
@@ -98,7 +103,7 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
 
     private void Add(ReadOnlyMemory<byte> rangeEnd, WorkTally tally)
     {
-        // A single key costs only its size: the number of operations has a limit of its own.
+        // Charge a single-key operation only for its bytes, since the number of operations is limited separately.
         var units = rangeEnd.IsEmpty ? tally.Units - tally.Keys : tally.Units + UnitsPerRange;
         _units += units;
         _limit = quota ?? Math.Max(_limit, DefaultPasses * units);
@@ -121,7 +126,8 @@ internal sealed class TxnWork(KvState kv, string user, long? quota, int clusterV
                 return true;
             }
 
-            // A key that the transaction writes may be gone, or fail the filters, by the time it is read.
+            // Do not count a key that the transaction writes as a result: by the time of the read, it may have been
+            // deleted or may fail the filters.
             var isResult = !range.CountOnly && range.Passes(row.Header)
                 && _written?.Overlaps(row.Key.ToArray(), default) is not true;
             _results += isResult ? 1 : 0;

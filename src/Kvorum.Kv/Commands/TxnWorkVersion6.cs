@@ -6,12 +6,13 @@ namespace Kvorum.Kv;
 /// <see cref="TxnWork"/>.
 /// </summary>
 /// <remarks>
-/// Deleting a key is normally free, because it can happen only once per put. A delete counts if the transaction also
-/// puts: a quota can then refuse it after the keys were scanned, so the scan can be repeated.
+/// Deleting a key is normally not charged, because each key that was put can be deleted only once. It is charged if the
+/// transaction also puts and prefix quotas exist: a quota can then refuse the transaction after the keys were scanned,
+/// so a client could repeat the scan indefinitely.
 /// </remarks>
 internal struct TxnWorkVersion6
 {
-    /// <summary>The charge for the tombstones in a range, which differ between replicas.</summary>
+    /// <summary>A fixed charge per range for skipping its tombstones, whose number differs between replicas.</summary>
     private const int UnitsPerRange = 200;
 
     /// <summary>A transaction with at most this many operations, all on single keys, is not measured.</summary>
@@ -23,7 +24,8 @@ internal struct TxnWorkVersion6
     private bool _countsDeletes;
 
     /// <summary>
-    /// The view of an estimate, which counts actual tombstones instead of a charge per range; otherwise null.
+    /// The view on which a local estimate is made; null when applying an entry. An estimate counts the tombstones that
+    /// it actually skips, instead of the fixed charge per range.
     /// </summary>
     private IEngineView? _estimatedOn;
 

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Reads little-endian fields. A field that is not there or out of bounds marks the reader as failed and reads as zero
-/// or empty, so that a decoder checks once, at the end, and never throws.
+/// Reads little-endian fields without throwing. A missing or out-of-range field marks the reader as failed and reads as
+/// zero or empty, so a decoder needs to check for failure only once, at the end.
 /// </summary>
 internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 {
@@ -14,7 +14,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public bool IsFailed { get; private set; }
 
-    /// <summary>Everything was read and nothing failed.</summary>
+    /// <summary>Whether the entire input was read without a failure.</summary>
     public readonly bool IsComplete => !IsFailed && _position == _span.Length;
 
     public readonly int Remaining => _span.Length - _position;
@@ -47,7 +47,7 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public bool Bool() => U8AtMost(1) == 1;
 
-    /// <summary>A 32-bit length: fails above <paramref name="max"/>.</summary>
+    /// <summary>Reads a 32-bit length, and fails if it exceeds <paramref name="max"/>.</summary>
     public int Length(int max)
     {
         var value = Take(4) is { Length: 4 } bytes ? BinaryPrimitives.ReadUInt32LittleEndian(bytes) : 0;

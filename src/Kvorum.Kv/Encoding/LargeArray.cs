@@ -6,15 +6,15 @@ namespace Kvorum;
 /// Allocates arrays that may be as large as a stored value. This file is compiled into each project that needs it.
 /// </summary>
 /// <remarks>
-/// Under a heap limit, .NET 10 can refuse a large array while a third of the heap is free: regions that held small
-/// objects stay committed, and count against the limit until an aggressive collection returns them. The reverse
-/// happens too: dead large arrays fill the heap, and a small allocation anywhere in the process fails.
+/// It works around two problems under a heap limit. First, .NET 10 can refuse a large array while a third of the heap
+/// is free, because regions that held small objects stay committed until an aggressive collection returns them. Second,
+/// dead large arrays can fill the heap, so that a small allocation anywhere in the process fails.
 /// </remarks>
 internal static class LargeArray
 {
     private const int RetriesMax = 4;
 
-    /// <summary>The threshold of the large object heap, less an array's header.</summary>
+    /// <summary>The length from which a byte array goes on the large object heap: 85,000 minus its header.</summary>
     private const int LargeBytes = 85_000 - 24;
 
     private const long GarbageBytesMin = 32 << 20;
@@ -60,7 +60,8 @@ internal static class LargeArray
         var last = GC.GetGCMemoryInfo();
         LimitGarbage(length, last);
 
-        // The runtime reports committed memory only as of a collection, so assume that no free space was reused since.
+        // Committed memory is known only as of the last collection. Assume that everything allocated since then has
+        // committed more, instead of reusing free space.
         var limit = last.TotalAvailableMemoryBytes;
         var used = GC.GetTotalMemory(forceFullCollection: false) + length;
         var space = limit - last.TotalCommittedBytes;
@@ -100,9 +101,9 @@ internal static class LargeArray
     }
 
     /// <summary>
-    /// Starts a background collection once new large arrays outgrow generation 2, whose size determines a collection's
-    /// cost. By itself, the collector lets dead large arrays grow in proportion to the live ones, which hold all of the
-    /// memory engine's data.
+    /// Starts a background collection once the large arrays allocated since the last one exceed the size of generation
+    /// 2, which determines a collection's cost. On its own, the runtime lets dead large arrays pile up in proportion to
+    /// the live ones, and the live ones hold all of the memory engine's data.
     /// </summary>
     private static void LimitGarbage(long length, GCMemoryInfo last)
     {

@@ -4,12 +4,12 @@ using System.Text.Unicode;
 
 namespace Kvorum.Kv;
 
-/// <summary>A string field: one length byte, then valid UTF-8.</summary>
+/// <summary>Encodes and decodes short strings as one length byte followed by valid UTF-8.</summary>
 internal static class ShortText
 {
     public const int BytesMax = byte.MaxValue;
 
-    /// <returns>Null, or why the text cannot be encoded. The message never quotes it.</returns>
+    /// <returns>A message that says why the text cannot be encoded, without quoting the text; null if it can.</returns>
     public static string? Check(string what, string text) =>
         Utf8.FromUtf16(text, stackalloc byte[BytesMax], out _, out _, replaceInvalidSequences: false) switch
         {

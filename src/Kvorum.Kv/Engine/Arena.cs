@@ -30,7 +30,7 @@ internal struct RowHead
     public ushort KeyLength;
     public RowKind Kind;
 
-    /// <summary>Only the writer uses it.</summary>
+    /// <summary>The row's state in compaction. Only the writer thread reads or changes it.</summary>
     public RowFlags Flags;
 }
 
@@ -40,7 +40,9 @@ internal enum RowKind : byte
     Tombstone,
     Separator,
 
-    /// <summary>Holds a <see cref="ListDelta"/> to the older version in place of a value.</summary>
+    /// <summary>
+    /// The row stores a <see cref="ListDelta"/> against the key's previous version instead of a value.
+    /// </summary>
     Delta,
 }
 
@@ -55,7 +57,7 @@ internal enum RowFlags : byte
     /// <summary>The row is in the <see cref="ChangeQueue"/>.</summary>
     Queued = 2,
 
-    /// <summary>A queued row that is a tombstone, or replaces older rows.</summary>
+    /// <summary>The queued row is a tombstone or supersedes older rows, so compacting it frees memory.</summary>
     Superseding = 4,
 }
 
@@ -80,7 +82,9 @@ internal sealed class Arena
     private const int ChunkBytesMin = 16 << 10;
     private const int ChunkBytesMax = 1 << 20;
 
-    /// <summary>A row above this gets a chunk of its own, so that the unused end of a chunk stays small.</summary>
+    /// <summary>
+    /// A row larger than this gets its own chunk, which limits the space wasted at the end of shared chunks.
+    /// </summary>
     private const int SharedRowBytesMax = ChunkBytesMax / 8;
 
     /// <summary>
@@ -101,11 +105,15 @@ internal sealed class Arena
     private const int WasteDivisor = 16;
 
     /// <summary>
-    /// Up to 1/32 of a chunk may stay unused at its end, and emptying a chunk must gain more than that share.
+    /// Up to 1/32 of a chunk may stay unused at its end. Likewise, a chunk's rows are moved only if more than 1/32 of
+    /// it is waste.
     /// </summary>
     private const int SlackDivisor = 32;
 
-    /// <summary>Free nodes, spare chunks and drained chunks may each take 1/64 of the memory.</summary>
+    /// <summary>
+    /// Free tree nodes, spare chunks, and emptied chunks that wait for views to close may each take 1/64 of the memory
+    /// before the arena reacts.
+    /// </summary>
     private const int IdleDivisor = 64;
 
     private readonly Queue<(long Epoch, int Chunk)> _drained = new();
@@ -135,10 +143,10 @@ internal sealed class Arena
     /// <summary>Bytes of all chunks, spare ones included.</summary>
     public long BytesHeld { get; private set; }
 
-    /// <summary>Bytes of rows not dropped.</summary>
+    /// <summary>The total size of the rows that have not been released.</summary>
     public long BytesLive { get; private set; }
 
-    /// <summary>Bytes of rows not dropped and of the nodes in the tree.</summary>
+    /// <summary>The total size of the unreleased rows and of the nodes that are in the tree.</summary>
     public long DataBytes => BytesLive + _nodeBytes - ((long)Nodes.Count * NodeBytes);
 
     /// <summary>
@@ -310,7 +318,8 @@ internal sealed class Arena
                 }
             }
 
-            // The chunk is drained by now. If its number has been reused, IsSparse was reset.
+            // All rows have left this chunk. If its number was reused meanwhile, IsSparse is false and the loop above
+            // did nothing.
             _sparse.Dequeue();
         }
 
@@ -319,8 +328,8 @@ internal sealed class Arena
 
     private static ulong Address(int chunk, int offset) => ((ulong)(uint)chunk << 32) | (uint)offset;
 
-    // The chunk table is read after the address. The writer publishes them in the opposite order, so the chunk is
-    // present.
+    // The writer publishes a chunk before any address in it, and a reader loads the address first, so the chunk is
+    // always in the table.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ref byte At(ulong address) => ref Unsafe.Add(
         ref MemoryMarshal.GetArrayDataReference(ChunkOf((int)(address >> 32))), (nint)(uint)address);
@@ -329,8 +338,8 @@ internal sealed class Arena
     private byte[] ChunkOf(int chunk) => _chunks[chunk]!; // An address never outlives its chunk.
 
     /// <summary>
-    /// Selects the least occupied chunk for emptying if memory exceeds the goal. It does nothing while many drained
-    /// chunks wait for views, because moving rows would then only take more memory.
+    /// Selects the least occupied chunk for emptying if memory exceeds the goal. It selects none while many emptied
+    /// chunks are waiting for views to close, because moving rows would then only take more memory.
     /// </summary>
     private bool TryChooseEmptiest(out int emptiest)
     {
@@ -424,7 +433,10 @@ internal sealed class Arena
         return chunk;
     }
 
-    /// <summary>Queues a closed chunk for reclamation if it is empty, or for moving its rows if it is sparse.</summary>
+    /// <summary>
+    /// Checks a chunk that takes no more allocations. An empty one is queued for reclamation, and a sparse one is
+    /// queued to have its rows moved.
+    /// </summary>
     private void Retire(int chunk)
     {
         ref var use = ref _uses[chunk];

@@ -7,8 +7,8 @@ namespace Kvorum.Kv;
 /// it to find missed events.
 /// </summary>
 /// <remarks>
-/// Positions are never reused, so views can read while the writer adds and removes. A view retains every row that was
-/// in the queue when it was opened.
+/// Positions are never reused, so views can read the queue while the writer adds and removes rows. An open view keeps
+/// every row in memory that was in the queue when it was opened.
 /// </remarks>
 internal sealed class ChangeQueue(Arena arena)
 {

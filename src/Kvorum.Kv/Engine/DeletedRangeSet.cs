@@ -23,7 +23,8 @@ internal sealed record DeletedRangeSet(DeletedRange[] Ranges, long Latest)
     public const int BytesMax = 256 * 1024;
 
     /// <summary>
-    /// Whether a scan is about to add a range. Creating a key clears the flag, which makes that attempt fail.
+    /// Whether a scan has announced that it is about to add a range. If the writer creates a key meanwhile, it replaces
+    /// the set with one without this flag, so that the scan's compare-and-swap fails.
     /// </summary>
     public bool IsAdding { get; init; }
 

@@ -8,7 +8,8 @@ namespace Kvorum.Kv;
 internal sealed class DeletedRanges
 {
     /// <summary>
-    /// The size of the log of created keys. A full log is replaced, and scans that need the old one add no range.
+    /// The capacity of the log of created keys. A full log is replaced by an empty one, and a scan that would need the
+    /// old log then caches nothing.
     /// </summary>
     public const int LogBytes = 256 * 1024;
 
@@ -49,7 +50,8 @@ internal sealed class DeletedRanges
     }
 
     /// <summary>
-    /// Caches a run of tombstones, unless it is unknown which keys were created after the scanned revision.
+    /// Caches a run of tombstones that a scan found, excluding any keys created in it since the scanned revision. If
+    /// the log of created keys no longer reaches back that far, nothing is cached.
     /// </summary>
     /// <param name="seenRevision">The scan saw every key that was created up to this revision.</param>
     public void Add(DeletedRange run, long seenRevision)

@@ -34,7 +34,7 @@ internal struct DeletedRun(DeletedRanges deleted, long revision, long seenRevisi
         return known;
     }
 
-    /// <summary>Remembers the run if it is long, and starts the next one.</summary>
+    /// <summary>Ends the current run, and caches it if it is long enough.</summary>
     public void End()
     {
         if (Steps >= SearchesMin * stepsPerSearch && _first is not null && _last is not null)

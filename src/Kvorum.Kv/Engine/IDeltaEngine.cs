@@ -1,29 +1,38 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// An engine that can store a version of a list as a <see cref="ListDelta"/>. Other engines receive whole values.
+/// An engine that can store an append to a list value as a <see cref="ListDelta"/>. Other engines receive the complete
+/// new value.
 /// </summary>
 /// <remarks>
-/// A chain is a whole value and the deltas that follow it. Compaction hides its rows as usual, but may free them only
-/// together with the last one.
+/// A chain is a row with a complete value, plus the delta rows that follow it. Compaction hides a chain's old rows as
+/// usual, but may free them only together with its last row, since each delta depends on the rows before it.
 /// </remarks>
 public interface IDeltaEngine : IEngine
 {
     internal const int ListBytesPerDeltaDefault = 256;
 
     /// <summary>
-    /// The list bytes per delta, which bounds a chain's length. A higher value makes reads faster but uses more space.
+    /// Bounds the length of a chain to about one delta per this many bytes of the list. A higher value stores complete
+    /// copies more often, which makes reads faster but uses more space.
     /// </summary>
     int ListBytesPerDelta => ListBytesPerDeltaDefault;
 
-    /// <summary>Like <see cref="IEngine.Put"/>, for a delta to the key's latest row.</summary>
+    /// <summary>
+    /// Stages a new version of a key as a delta against its latest row; see <see cref="IEngine.Put"/>.
+    /// </summary>
     void PutDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 
-    /// <summary>Like <see cref="IEngine.Load"/>, for a delta to the row loaded last.</summary>
+    /// <summary>
+    /// Loads a snapshot row as a delta against the row loaded before it; see <see cref="IEngine.Load"/>.
+    /// </summary>
     void LoadDelta(ReadOnlySpan<byte> key, ListDelta delta, in RowHeader header);
 }
 
-/// <summary>The stored rows that precede one delta. Valid as long as the spans of that delta's row.</summary>
+/// <summary>
+/// Gives access to the earlier rows from which a delta row's list is assembled. It is valid only as long as that row's
+/// spans are.
+/// </summary>
 public abstract class DeltaChain
 {
     /// <summary>The row's value, once it has been assembled.</summary>

@@ -14,7 +14,7 @@ namespace Kvorum.Kv;
 /// </remarks>
 public interface IEngine : IDisposable
 {
-    /// <summary>The log index published last; 0 when empty. An engine in memory always starts at 0.</summary>
+    /// <summary>The last published log index; 0 for an empty engine. An in-memory engine always starts at 0.</summary>
     LogIndex Applied { get; }
 
     /// <summary>The last published revision. As in etcd, an empty store is at 1, and the first write gets 2.</summary>
@@ -26,36 +26,42 @@ public interface IEngine : IDisposable
     /// <summary>Number of live keys as of the last publish.</summary>
     long KeyCount { get; }
 
-    /// <summary>Approximate bytes held, rows and structure, in memory or on disk.</summary>
+    /// <summary>The approximate bytes that the engine occupies in memory or on disk, including its indexes.</summary>
     long BytesUsed { get; }
 
-    /// <summary>The part of <see cref="BytesUsed"/> that is data and history, not waste. Thread-safe.</summary>
+    /// <summary>
+    /// The part of <see cref="BytesUsed"/> that holds data and history, excluding space that is waiting to be
+    /// reclaimed. Thread-safe.
+    /// </summary>
     long DataBytes => BytesUsed;
 
     /// <summary>The part of <see cref="DataBytes"/> that compaction can free; 0 if unknown. Thread-safe.</summary>
     long HistoryBytes => 0;
 
     /// <summary>
-    /// Returns the revision to compact to in order to free the given bytes, or all history if that is less; 0 if there
-    /// is no history. Compacted rows that are not yet dropped count as freed. A call examines a bounded number of rows,
-    /// so the compaction may free less.
+    /// Returns the revision to compact to in order to free the given number of bytes, or to free all history if there
+    /// is less; 0 if there is no history. Compacted rows that are not yet dropped count as freed. A call examines a
+    /// bounded number of rows, so the compaction may free less than requested.
     /// </summary>
     long FindCompaction(long bytes) => 0;
 
     /// <summary>
-    /// Above this <see cref="BytesUsed"/>, maintenance works harder to keep waste small. Thread-safe.
+    /// Sets the value of <see cref="BytesUsed"/> above which maintenance reclaims unused space more aggressively.
+    /// Thread-safe.
     /// </summary>
     void LimitWaste(long bytesUsed)
     {
     }
 
-    /// <summary>Permits the stored layouts of a <see cref="ClusterVersion"/>, from the next write on.</summary>
+    /// <summary>
+    /// Allows the engine to use the storage formats of a <see cref="ClusterVersion"/>, from the next write on.
+    /// </summary>
     void UseClusterVersion(int version)
     {
     }
 
     /// <summary>
-    /// The newest row of a key, staged ones included. False when the key does not exist (or was deleted last).
+    /// Gets the newest row of a key, including staged changes. Returns false if the key does not exist or is deleted.
     /// </summary>
     /// <param name="row">Its spans stay valid until the next writer call.</param>
     bool TryGetNewest(ReadOnlySpan<byte> key, out Row row);
@@ -93,7 +99,8 @@ public interface IEngine : IDisposable
     }
 
     /// <summary>
-    /// Like <see cref="DemandRoom"/>, but checks only the disk space that <see cref="Flush"/> would need now.
+    /// Throws unless the disk has the free space that <see cref="Flush"/> would need now. This is a weaker check than
+    /// <see cref="DemandRoom"/>.
     /// </summary>
     void DemandRoomToFlush()
     {
@@ -124,8 +131,8 @@ public interface IEngine : IDisposable
     void Clear();
 
     /// <summary>
-    /// Frees the memory of the published rows before <see cref="Clear"/>. Views opened from here to the next publish
-    /// must not be read; open views stay as they are.
+    /// Frees the memory of the published rows early, before <see cref="Clear"/> and a snapshot load. Views opened
+    /// between this call and the next publish must not be read. Views that are already open remain valid.
     /// </summary>
     void Discard()
     {
@@ -146,7 +153,7 @@ public interface IEngine : IDisposable
     /// </summary>
     bool KeepsRecords => false;
 
-    /// <summary>Stages a record in place of the one with the same id.</summary>
+    /// <summary>Stages a metadata record, replacing any with the same id.</summary>
     void PutRecord(RecordTable table, ReadOnlySpan<byte> id, ReadOnlySpan<byte> content)
     {
     }
@@ -162,7 +169,7 @@ public interface IEngine : IDisposable
     }
 }
 
-/// <summary>Kinds of records. The numbers are stored; a new one goes to the end.</summary>
+/// <summary>The tables of metadata records. The numeric values are persisted, so add new ones at the end.</summary>
 public enum RecordTable : byte
 {
     /// <summary>One record: the state hash and log position that correspond to the rows.</summary>
@@ -222,21 +229,21 @@ public interface IEngineView : IDisposable
     /// <summary>The number of rows that <see cref="Scan"/> would visit.</summary>
     long Count(in KeyRange range, long atRevision) => KeyCounter.Scan(this, range, atRevision);
 
-    /// <summary>Like <see cref="Scan"/>, from the last key to the first.</summary>
-    /// <returns>False, with nothing visited, if the engine cannot do it.</returns>
+    /// <summary>Visits the live rows of a range as of a revision, in descending key order.</summary>
+    /// <returns>False, with nothing visited, if the engine does not support backward scans.</returns>
     bool TryScanBackward<TVisitor>(in KeyRange range, long atRevision, ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => false;
 
     /// <summary>
-    /// Visits every stored row with a revision up to the view's, by key, then ascending revision, tombstones included
-    /// (for snapshots).
+    /// Visits all stored rows up to the view's revision, including tombstones, sorted by key and then revision.
+    /// Snapshots are written from this scan.
     /// </summary>
     void ScanAll<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct;
 
     /// <summary>
-    /// Visits every stored row of a range with a revision from <paramref name="fromRevision"/> up to the view's, by
-    /// key, then ascending revision, tombstones included (for watchers that catch up).
+    /// Visits a range's stored rows from <paramref name="fromRevision"/> up to the view's revision, including
+    /// tombstones, sorted by key and then revision. Watchers use it to catch up.
     /// </summary>
     /// <param name="fromRevision">At least the compacted revision, or rows are missing.</param>
     void ScanHistory<TVisitor>(in KeyRange range, long fromRevision, ref TVisitor visitor)
@@ -252,10 +259,10 @@ public interface IEngineView : IDisposable
         return true;
     }
 
-    /// <summary>Visits the rows of <see cref="ScanHistory"/> by ascending revision.</summary>
+    /// <summary>Visits the same rows as <see cref="ScanHistory"/>, but in revision order.</summary>
     /// <param name="skipsMax">The scan stops after skipping this many changes of keys outside the range.</param>
     /// <returns>
-    /// The last revision of which every row was visited. Null, with nothing visited, if the engine has no index of the
+    /// The last revision whose rows were all visited. Null, with nothing visited, if the engine has no index of the
     /// changes from <paramref name="fromRevision"/> on.
     /// </returns>
     long? ScanChanges<TVisitor>(in KeyRange range, long fromRevision, long skipsMax, ref TVisitor visitor)
@@ -301,10 +308,10 @@ public readonly ref struct KeyRange
 
     public ReadOnlySpan<byte> Start { get; }
 
-    /// <summary>Meaningless when <see cref="IsUnbounded"/>.</summary>
+    /// <summary>The exclusive upper bound; meaningless if <see cref="IsUnbounded"/> is true.</summary>
     public ReadOnlySpan<byte> End { get; }
 
-    /// <summary>There is no end: every key from <see cref="Start"/> on.</summary>
+    /// <summary>Whether the range has no upper bound, and so holds every key from <see cref="Start"/> on.</summary>
     public bool IsUnbounded { get; }
 
     public static KeyRange Between(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => new(start, end, false);
@@ -317,5 +324,5 @@ public readonly ref struct KeyRange
     public bool Contains(ReadOnlySpan<byte> key) => key.SequenceCompareTo(Start) >= 0 && !EndsBefore(key);
 }
 
-/// <summary>Stored bytes of an engine are damaged.</summary>
+/// <summary>Thrown when an engine's stored data, or a snapshot that is being loaded into it, is corrupt.</summary>
 public sealed class EngineCorruptException(string message) : Exception(message);

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>An engine that can send its files to another replica's, in place of the rows of a snapshot.</summary>
+/// <summary>An engine that can send its database files to another replica as a snapshot, instead of its rows.</summary>
 /// <remarks>
 /// A single thread, which need not be the writer, sends and receives. These failures are harmless and leave the engine
 /// unchanged: an <see cref="System.IO.IOException"/> other than a failed sync, denied access, lack of memory, and an
@@ -9,13 +9,15 @@ namespace Kvorum.Kv;
 public interface IFileEngine : IEngine
 {
     /// <summary>
-    /// The file format's id. Engines with equal ids can exchange files; 0 if this one cannot. Thread-safe.
+    /// The id of the engine's file format. Engines with equal ids can exchange files; 0 means that this engine cannot.
+    /// Thread-safe.
     /// </summary>
     ulong FileFormat { get; }
 
     /// <summary>Writes the files of a state that is durable, and no older than the last publish.</summary>
     /// <param name="begin">
-    /// Receives an engine with that state, valid during the call, and returns the destination.
+    /// A callback that receives an engine with that state, valid only during the call, and returns the sink to which
+    /// the files are written.
     /// </param>
     void SendFiles(Func<IEngine, ByteSink> begin);
 
@@ -27,7 +29,10 @@ public interface IFileEngine : IEngine
     /// <summary>
     /// Stores the output of <see cref="SendFiles"/> alongside the current state, and verifies every row.
     /// </summary>
-    /// <param name="accept">Gets an engine with the received state, valid during the call. It throws to refuse.</param>
+    /// <param name="accept">
+    /// A callback that inspects an engine with the received state, valid only during the call. It throws to reject the
+    /// files.
+    /// </param>
     void ReceiveFiles(ByteSource source, Action<IEngine> accept);
 
     /// <summary>

@@ -2,8 +2,9 @@ namespace Kvorum.Kv;
 
 /// <summary>
 /// Counts the keys of ranges exactly, without visiting all of them each time. The first count of a large range keeps
-/// evenly spaced keys as samples. A later count within that range visits only the keys outside its first and last
-/// sample, and corrects the rest by the creations and deletions between the two revisions.
+/// every n-th key as a sample, so the number of keys between any two samples is known. A later count within that range
+/// scans only the keys before its first sample and after its last. It then adjusts the total for the keys created and
+/// deleted between the two revisions.
 /// </summary>
 /// <remarks>Only the engine's writer may call <see cref="Record"/>. Any thread may count.</remarks>
 /// <param name="revision">The initial revision: no key has been created or deleted after it yet.</param>
@@ -89,7 +90,10 @@ public sealed class KeyCounter(long revision)
         return counter.Count;
     }
 
-    /// <summary>Creations minus deletions in a range, after one revision and up to another.</summary>
+    /// <summary>
+    /// Returns the number of keys created in a range minus the number deleted, over the revisions after
+    /// <paramref name="from"/> and up to <paramref name="to"/>.
+    /// </summary>
     private static long Sum(KeyLog log, in KeyRange range, long from, long to)
     {
         var sum = 0L;

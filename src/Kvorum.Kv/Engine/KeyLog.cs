@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace Kvorum.Kv;
 
-/// <summary>Keys that changed after a revision, in a fixed buffer. One thread appends while others read.</summary>
+/// <summary>
+/// A fixed-size log of the keys created or deleted after a given revision. One thread appends while others read.
+/// </summary>
 internal sealed class KeyLog(long after, int bytesMax)
 {
     /// <summary>The size of an entry's header: the revision (negated for a deletion) and the key's length.</summary>

@@ -5,8 +5,9 @@ namespace Kvorum.Kv;
 internal sealed partial class KeyTree
 {
     /// <summary>
-    /// Iterates over keys in order, on any thread, while the tree changes. It copies one leaf at a time and finds the
-    /// next from the root, so a slow reader pins no tree nodes. The reader's view keeps the rows and separators alive.
+    /// Iterates over keys in order, on any thread, while the tree changes. It copies one leaf at a time and searches
+    /// for the next from the root, so a slow reader does not delay the reuse of tree nodes. The reader's open view
+    /// keeps the rows and separator keys alive.
     /// </summary>
     public ref struct Cursor
     {
@@ -16,11 +17,11 @@ internal sealed partial class KeyTree
         private int _index;
         private int _count;
 
-        /// <summary>The separator after the copied leaf; 0 after the last one.</summary>
+        /// <summary>The separator key at which the next leaf starts; 0 if the copied leaf is the last.</summary>
         private ulong _next;
 
         /// <summary>Positions the cursor before the first key at or after <paramref name="start"/>.</summary>
-        /// <param name="readsAhead">Loads a leaf's rows together, so that their cache misses overlap.</param>
+        /// <param name="readsAhead">Whether to prefetch each leaf's rows, so that their cache misses overlap.</param>
         public Cursor(KeyTree tree, ReadOnlySpan<byte> start, bool readsAhead = false)
         {
             _tree = tree;

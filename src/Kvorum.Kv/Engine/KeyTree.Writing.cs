@@ -18,7 +18,9 @@ internal sealed partial class KeyTree
     private int _depth;
     private bool _isLocated;
 
-    /// <summary>The epoch that separators released from now on belong to; 0 until views may see the tree.</summary>
+    /// <summary>
+    /// The reclamation epoch in which the tree releases its separator keys; 0 until views can see the tree.
+    /// </summary>
     public long Epoch { get; set; }
 
     /// <summary>Finds a key, and remembers its position for a following replace, insert or remove.</summary>
@@ -166,7 +168,10 @@ internal sealed partial class KeyTree
         ReplaceByTwo(_depth, left, separator, right);
     }
 
-    /// <summary>The shortest key above <paramref name="left"/> and not above <paramref name="right"/>.</summary>
+    /// <summary>
+    /// Allocates a separator: the shortest key that is greater than <paramref name="left"/> and at most
+    /// <paramref name="right"/>.
+    /// </summary>
     private ulong AddSeparator(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right)
     {
         var key = right[..(CommonPrefix(left, right) + 1)];

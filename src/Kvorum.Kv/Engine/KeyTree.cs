@@ -21,7 +21,8 @@ internal sealed partial class KeyTree
     public const int InnerMax = (Arena.NodeWords - 1) / 3;
 
     /// <summary>
-    /// A depth that is never reached in practice, because inner nodes are created with at least two children.
+    /// An upper bound on the tree's depth. It is never reached in practice, because inner nodes are created with at
+    /// least two children.
     /// </summary>
     public const int DepthMax = 24;
 
@@ -152,7 +153,7 @@ internal sealed partial class KeyTree
             high++;
         }
 
-        // Compare full keys among the equal heads. There is usually at most one.
+        // Compare full keys among the entries whose eight-byte head matches. There is usually at most one.
         while (low < high)
         {
             var middle = low + ((high - low) >> 1);

@@ -4,8 +4,9 @@ using System.Numerics;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// What one append changes: the new list is the first <see cref="Offset"/> bytes of the previous one, followed by
-/// <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/formats.md, "List deltas").
+/// The change that one append makes to a list value: the new list is the first <see cref="Offset"/> bytes of the
+/// previous one, followed by <see cref="Suffix"/>. Engines and snapshots share the encoding (docs/formats.md, "List
+/// deltas").
 /// </summary>
 public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
 {
@@ -15,13 +16,17 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
 
     public int Offset => BinaryPrimitives.ReadInt32LittleEndian(Encoded);
 
-    /// <summary>The separator, the quoted item and the closing bracket.</summary>
+    /// <summary>
+    /// The appended JSON text: a comma unless the list was empty, the quoted item, and the closing bracket.
+    /// </summary>
     public ReadOnlySpan<byte> Suffix => Encoded[HeaderBytes..];
 
-    /// <summary>Items in the new list, so that the next append need not parse it.</summary>
+    /// <summary>
+    /// The number of items in the new list. It is stored so that the next append need not parse the list.
+    /// </summary>
     internal int ItemCount => BinaryPrimitives.ReadInt32LittleEndian(Encoded[4..]);
 
-    /// <summary>The bytes of the whole list after this delta.</summary>
+    /// <summary>The length in bytes of the complete list after this delta.</summary>
     public int ListLength => Offset + Suffix.Length;
 
     /// <summary>Writes the header into a buffer that already holds the suffix.</summary>
@@ -32,10 +37,14 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
         return new ListDelta(encoded);
     }
 
-    /// <summary>Whether it replaces exactly the last byte of a value, as every stored delta does.</summary>
+    /// <summary>
+    /// Whether the delta keeps all of the previous value except its closing bracket. Only such deltas are stored.
+    /// </summary>
     internal bool Extends(int previousLength) => Offset > 0 && Offset == previousLength - 1;
 
-    /// <summary>Whether to store the delta, as opposed to the whole list, which starts a new chain.</summary>
+    /// <summary>
+    /// Whether to store this append as a delta. If not, the complete list is stored, and starts a new chain of deltas.
+    /// </summary>
     /// <remarks>
     /// The interval between full copies grows with the list, so their amortized cost per append is constant. It depends
     /// only on replicated state, so replicas write equal snapshots. The key's hash staggers the full copies of lists

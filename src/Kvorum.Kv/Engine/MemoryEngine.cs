@@ -124,11 +124,11 @@ public sealed class MemoryEngine : IDeltaEngine
         hasMore |= !hasMore && _store.MoveSlice(_newest.Epoch);
         if (_store.Rows.HasReleased && _pinned.Count == 0)
         {
-            // The next publish may be far off, so republish the state in a new epoch to reclaim the released memory
-            // now.
+            // Released memory can be reclaimed only in a later epoch, and the next write may be far off. So republish
+            // the same state in a new epoch.
             Enter(new PublishedState(
                 _store, _newest.Epoch + 1, _newest.Applied, _newest.Revision, _newest.Compacted, _newest.KeyCount));
-            // Moving rows may have been paused until that memory was reclaimed.
+            // Report more work if memory is still above the goal: moving rows pauses while released chunks pile up.
             hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal;
         }
 

@@ -1,10 +1,14 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Replaced tree nodes, reused as soon as the searches that could have reached them are over. Every insert replaces a
-/// node, so waiting for views or for the end of a batch would cost a kilobyte per key.
+/// Holds replaced tree nodes, and reuses them as soon as all searches that could reach them have finished. Almost every
+/// insert replaces a 1 KiB node, so waiting for views to close, or for the end of a batch, would waste a kilobyte per
+/// key.
 /// </summary>
-/// <remarks>Searches register in the current phase. The writer frees a phase's nodes once it has no searches.</remarks>
+/// <remarks>
+/// Time is divided into phases, and each search registers in the current one. The writer frees the nodes retired in a
+/// phase once that phase is over and all its searches have finished.
+/// </remarks>
 internal sealed class NodePool
 {
     private const int NodesPerPhase = 8;

@@ -9,7 +9,9 @@ internal static class Ranges
             ? KeyRange.From(key)
             : KeyRange.Between(key, rangeEnd);
 
-    /// <summary>Whether <paramref name="candidate"/> lies in the range; an empty end means the one key.</summary>
+    /// <summary>
+    /// Whether <paramref name="candidate"/> lies in the range. An empty range end selects only <paramref name="key"/>.
+    /// </summary>
     public static bool Contains(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, ReadOnlySpan<byte> candidate)
     {

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>One version of a key; spans point into the engine.</summary>
+/// <summary>One version of a key. Its spans point into the engine's memory.</summary>
 public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RowHeader header)
 {
     private readonly ReadOnlySpan<byte> _stored = value;
@@ -30,7 +30,7 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
     /// <summary>Whether reading <see cref="Value"/> has to assemble a list.</summary>
     public bool IsDelta => _chain is not null;
 
-    /// <summary>Meaningful only if <see cref="IsDelta"/>.</summary>
+    /// <summary>The row's stored delta; meaningful only if <see cref="IsDelta"/> is true.</summary>
     internal ListDelta Delta => new(_stored);
 
     /// <summary>Whether this is a delta whose previous version is still visible after a compaction.</summary>
@@ -62,7 +62,10 @@ public readonly ref struct Row(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
     }
 }
 
-/// <summary>A value that an engine stores apart from its row. Valid as long as the spans of that row.</summary>
+/// <summary>
+/// A value that an engine stores separately from its row, and fetches on demand. It is valid only as long as that row's
+/// spans are.
+/// </summary>
 public abstract class LazyValue(int length)
 {
     public int Length => length;

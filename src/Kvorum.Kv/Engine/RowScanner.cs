@@ -3,7 +3,10 @@ namespace Kvorum.Kv;
 /// <summary>Reads the rows of a <see cref="RowStore"/> as of a revision, on any thread.</summary>
 internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, DeletedRanges deleted)
 {
-    /// <summary>A search of the deleted ranges, or of the queue of changes, costs about this many steps.</summary>
+    /// <summary>
+    /// The approximate cost, in rows visited, of one binary search in the cache of deleted ranges or in the change
+    /// queue.
+    /// </summary>
     private const int StepsPerSearch = 16;
 
     /// <summary>
@@ -11,7 +14,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     /// </summary>
     public long Steps { get; set; }
 
-    /// <summary>The newest version of a key at a main revision, dropped ones excluded; 0 for none.</summary>
+    /// <summary>
+    /// Returns the address of a key's version as of a revision, given its newest row; 0 if there is none.
+    /// </summary>
     public ulong VersionAt(ulong newest, long revision) =>
         newest == 0 || rows.Head(newest).Main <= revision ? newest : OldVersionAt(newest, revision);
 
@@ -68,8 +73,9 @@ internal sealed class RowScanner(KeyTree tree, Arena rows, ChangeQueue changes, 
     }
 
     /// <summary>
-    /// Walks back from the newest version. For a key with many versions it also walks forward through the changes
-    /// after the revision: the key's first one supersedes the version that is sought.
+    /// Finds a key's version as of a revision by walking back from its newest row. If that takes many steps, it also
+    /// walks forward through the change queue from the revision. The key's first change there links to the wanted
+    /// version, so whichever walk is shorter ends the search.
     /// </summary>
     private ulong OldVersionAt(ulong newest, long revision)
     {

@@ -120,7 +120,9 @@ internal sealed class RowStore
             }
             else
             {
-                // An older version from the same revision is still queued itself, so a later compaction drops it.
+                // This row is at the compacted revision, so it stays queued and only its older versions are dropped.
+                // If the previous version has the same revision, it is still queued too and must wait for a later
+                // compaction.
                 _trimmed = Math.Max(_trimmed, Changes.Start);
                 var row = Changes[_trimmed++];
                 var older = Rows.Head(row).Older;
@@ -185,7 +187,7 @@ internal sealed class RowStore
 
     private bool IsSuperseding(ulong row) => (Rows.Head(row).Flags & RowFlags.Superseding) != 0;
 
-    /// <summary>Adds a version of a key and returns the one before it.</summary>
+    /// <summary>Adds a version of a key. Returns the address of the previous version, or 0.</summary>
     private ulong Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isDelta = false)
     {
         Invariant.Holds(key.Length <= ushort.MaxValue, "A key has at most 65,535 bytes.");
@@ -237,7 +239,7 @@ internal sealed class RowStore
         {
             HasHadDeltas = true;
 
-            // A delta depends on the older rows. They become obsolete together, when a later row ends the chain.
+            // A delta needs the older rows, so they are not obsolete until a complete value or a tombstone follows.
             Invariant.Holds(wasLive, "A delta follows a value.");
         }
         else if (newest != 0 || header.IsTombstone)

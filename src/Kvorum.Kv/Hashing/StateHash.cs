@@ -15,7 +15,7 @@ namespace Kvorum.Kv;
 internal struct StateHash(ulong value)
 {
     private const ulong First = 0x9E37_79B9_7F4A_7C15;  // 2^64 divided by the golden ratio.
-    private const ulong Second = 0xC2B2_AE3D_27D4_EB4F; // Odd, with half of its bits set, like the two others.
+    private const ulong Second = 0xC2B2_AE3D_27D4_EB4F; // All three are odd, with about half of their bits set.
     private const ulong Third = 0x8CB9_2BA7_2F3D_8DD7;
 
     private ulong _value = value;
@@ -71,7 +71,9 @@ internal struct StateHash(ulong value)
 
     private static ulong Word(ReadOnlySpan<byte> bytes) => BinaryPrimitives.ReadUInt64LittleEndian(bytes);
 
-    /// <remarks>The rotated chain is added so that a factor of zero cannot wipe out what came before.</remarks>
+    /// <remarks>
+    /// The rotated previous state is added to the product, so that a zero factor cannot erase the earlier input.
+    /// </remarks>
     private static ulong Mix(ulong chain, ulong left, ulong right)
     {
         var high = Math.BigMul(left ^ First, right ^ chain ^ Second, out var low);

@@ -17,6 +17,6 @@ public sealed record LeaseView(long Id, long TtlSeconds, ulong RenewedAt, IReadO
     /// <summary>The remaining TTL as of the last renewal or checkpoint.</summary>
     public required long SecondsLeft { get; init; }
 
-    /// <summary>The <see cref="Holder.Name"/> of the user who granted it.</summary>
+    /// <summary>The name of the user who granted the lease; empty if no user was recorded.</summary>
     public string Owner { get; init; } = "";
 }

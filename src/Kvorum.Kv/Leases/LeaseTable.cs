@@ -35,8 +35,8 @@ internal sealed class LeaseTable(int leasesMax, HolderTable holders)
     public int RemainingCapacity => leasesMax - _leases.Count;
 
     /// <summary>
-    /// Whether a user may create this many leases. The last ninth of the table is the reserve of
-    /// <see cref="FairShare"/>.
+    /// Whether a user may create this many more leases. The last ninth of the table is a reserve, which
+    /// <see cref="FairShare"/> opens only to users who hold few leases.
     /// </summary>
     public bool Admits(int count, string user) =>
         FairShare.Admits(Count + count, leasesMax - (leasesMax / 9), HeldBy(user) + count - 1, isRoot: false);
@@ -123,6 +123,6 @@ internal sealed class Lease(long id, long ttlSeconds, ulong renewedAt, Holder ow
     /// <summary>The remaining TTL as of the last renewal or checkpoint.</summary>
     public long SecondsLeft { get; set; } = ttlSeconds;
 
-    /// <summary>The attached keys, in key order. They are deleted when the lease ends.</summary>
+    /// <summary>The attached keys, in key order. They are deleted when the lease expires or is revoked.</summary>
     public SortedSet<byte[]> Keys { get; } = new(ByteArrayOrder.Instance);
 }

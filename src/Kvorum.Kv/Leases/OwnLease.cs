@@ -4,8 +4,9 @@ using System.Security.Cryptography;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Generates the ids of per-key leases, which puts with a TTL create: 43 bits of the key's hash, then a serial number.
-/// The id itself shows that the lease belongs to that key, so snapshots need no flag for it.
+/// Generates the id of the lease that a put with a TTL creates for its key. The id consists of 43 bits of the key's
+/// hash and a 20-bit serial number. It therefore shows by itself that the lease belongs to that key, and snapshots need
+/// no flag for such leases.
 /// </summary>
 public static class OwnLease
 {

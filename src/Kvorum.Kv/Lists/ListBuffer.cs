@@ -5,7 +5,10 @@ internal sealed class ListBuffer
 {
     private byte[] _bytes = [];
 
-    /// <summary>The first <paramref name="length"/> bytes, valid until the next call. Keeps the content.</summary>
+    /// <summary>
+    /// Returns the buffer's first <paramref name="length"/> bytes, growing it if needed and keeping its content. The
+    /// span is valid until the next call.
+    /// </summary>
     public Span<byte> Take(int length)
     {
         if (_bytes.Length < length)
@@ -26,7 +29,7 @@ internal sealed class ListBuffer
         return value;
     }
 
-    /// <summary>Turns the list in the buffer into its next version.</summary>
+    /// <summary>Applies a delta to the list in the buffer, and returns the new list.</summary>
     public ReadOnlySpan<byte> Apply(scoped ListDelta delta)
     {
         var list = Take(delta.ListLength);

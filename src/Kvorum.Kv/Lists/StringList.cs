@@ -60,7 +60,8 @@ public static class StringList
     }
 
     /// <summary>
-    /// Builds the delta that adds an item, in <paramref name="buffer"/>; the old items keep their bytes.
+    /// Builds the delta that appends an item to the stored list, in <paramref name="buffer"/>. The existing items are
+    /// not re-encoded.
     /// </summary>
     internal static CommandStatus TryAppend(
         scoped in Row stored, scoped ReadOnlySpan<byte> item, ListBuffer buffer, out ListDelta delta)

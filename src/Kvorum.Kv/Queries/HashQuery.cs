@@ -8,8 +8,8 @@ namespace Kvorum.Kv;
 public sealed record HashQuery(long AtRevision)
 {
     /// <summary>
-    /// Hashes a list's deltas instead of every version whole, so the work is linear in the stored bytes. Comparable
-    /// only between engines that hold the same deltas.
+    /// Whether to hash the stored deltas of a list instead of each complete version, so that the work is linear in the
+    /// stored bytes. Such hashes are comparable only between engines that store the same deltas.
     /// </summary>
     public bool HashesDeltas { get; init; }
 

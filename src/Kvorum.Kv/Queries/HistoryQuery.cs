@@ -4,20 +4,20 @@ namespace Kvorum.Kv;
 /// <param name="Row">The written row. For a delete, only the key and the mod revision are set.</param>
 public sealed record KeyEvent(KeyValue Row, bool IsDelete)
 {
-    /// <summary>The revision at which it happened.</summary>
+    /// <summary>The revision of the change.</summary>
     public long Revision => Row.ModRevision;
 
     /// <summary>The approximate memory of the event: its key, its value and a fixed overhead.</summary>
     public int Bytes => Row.Key.Length + Row.Value.Length + 128;
 
-    /// <summary>A copy of a stored row.</summary>
+    /// <summary>Creates an event from a copy of a stored row.</summary>
     public static KeyEvent Of(in Row row) => row.Header.IsTombstone
         ? new KeyEvent(new KeyValue(row.Key.ToArray(), [], 0, row.Header.Mod.Main, 0, 0), IsDelete: true)
         : new KeyEvent(KeyValue.Of(row, row.CopyValue()), IsDelete: false);
 }
 
-/// <summary>Changes of a range since a revision, read from the store, oldest first.</summary>
-/// <param name="RangeEnd">As in <see cref="RangeQuery"/>.</param>
+/// <summary>Reads the changes of a key range since a revision from the store, oldest first.</summary>
+/// <param name="RangeEnd">etcd's range_end, as in <see cref="RangeQuery"/>.</param>
 /// <param name="FromRevision">The first revision wanted.</param>
 public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd, long FromRevision)
 {
@@ -38,7 +38,9 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 
     public bool SkipsDeletes { get; init; }
 
-    /// <summary>The most bytes of one revision's events; see <see cref="HistoryResult.IsNextTooLarge"/>.</summary>
+    /// <summary>
+    /// The size limit, in bytes, for the events of a single revision; see <see cref="HistoryResult.IsNextTooLarge"/>.
+    /// </summary>
     public long RevisionBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>Reads the events from a view. Thread-safe.</summary>
@@ -148,7 +150,7 @@ public sealed record HistoryQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
             return true;
         }
 
-        /// <param name="completeTo">The last revision of which the scan has visited every row.</param>
+        /// <param name="completeTo">The last revision whose rows the scan has all visited.</param>
         public HistoryResult ToResult(long completeTo)
         {
             Truncate();

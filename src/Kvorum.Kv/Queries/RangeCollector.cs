@@ -20,7 +20,8 @@ internal struct RangeCollector : IRowVisitor
     private bool _hasMore;
 
     /// <summary>
-    /// 0 until a memory reservation is refused. After that no rows are kept, and this counts those that would be.
+    /// The number of rows that the read would hold, once a memory reservation has been refused; 0 until then. From that
+    /// point rows are only measured, not kept, so that the caller learns how much memory it needs.
     /// </summary>
     private int _measuredRows;
 
@@ -160,7 +161,10 @@ internal struct RangeCollector : IRowVisitor
         }
     }
 
-    /// <summary>A total order, so that an unstable sort cannot make replicas differ.</summary>
+    /// <summary>
+    /// Compares rows by the sort target, and breaks ties by key, so that the unstable sort gives the same result on
+    /// every replica.
+    /// </summary>
     private readonly int Order(KeyValue left, KeyValue right)
     {
         var order = _query.SortTarget switch

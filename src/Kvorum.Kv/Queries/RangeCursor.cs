@@ -1,13 +1,18 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Reads a range in steps, in key order at one revision, without holding its rows. Each step may use another view that
-/// has the revision. A copy continues independently.
+/// Reads a range at one revision in several steps, without holding its rows in between. Each step may use a different
+/// view, provided that it still has the revision. A copy of the cursor continues independently.
 /// </summary>
-/// <param name="query">A range of keys, sorted by key if at all. It is not subject to the limits of a response.</param>
+/// <param name="query">
+/// The range to read, in ascending or descending key order. The size limits of a single response do not apply.
+/// </param>
 public struct RangeCursor(RangeQuery query, long revision)
 {
-    /// <summary>Bounds the time of a step whose rows are filtered out or cost the visitor nothing.</summary>
+    /// <summary>
+    /// The most rows that one step examines. It bounds the step's duration when the visitor does not stop it, for
+    /// example because all rows are filtered out.
+    /// </summary>
     private const int VisitsPerStepMax = 16_384;
 
     /// <summary>The key at which the next step begins.</summary>
@@ -21,7 +26,7 @@ public struct RangeCursor(RangeQuery query, long revision)
     /// <summary>Whether rows were omitted because of the query's limit.</summary>
     public bool HasMore { readonly get; private set; }
 
-    /// <summary>Visits further rows. The row at which the visitor stops is visited again by the next step.</summary>
+    /// <summary>Runs the next step. If the visitor stops at a row, the following step visits that row again.</summary>
     /// <exception cref="NotSupportedException">
     /// The order is descending, and the engine cannot scan backward.
     /// </exception>

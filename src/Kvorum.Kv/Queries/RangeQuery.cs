@@ -48,7 +48,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
 
     public SortTarget SortTarget { get; init; }
 
-    /// <summary>Leave the values empty.</summary>
+    /// <summary>Whether to return only keys and metadata, with empty values.</summary>
     public bool KeysOnly { get; init; }
 
     /// <summary>Whether to return only the count, without rows.</summary>
@@ -66,15 +66,15 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public bool SkipsCount { get; init; }
 
     /// <summary>
-    /// Reserves memory before each row is copied, given the total rows and bytes that the read would then hold. Once it
-    /// returns false, no more rows are copied, further calls report the amount needed, and the result must be ignored.
-    /// It is not encoded in log entries.
+    /// An optional callback that reserves memory before each row is copied. It receives the total rows and bytes that
+    /// the read would then hold. Once it returns false, no more rows are copied and the result must be ignored, but it
+    /// is still called, so that the caller learns the amount needed. It is not encoded in log entries.
     /// </summary>
     public Func<int, long, bool>? TryReserve { get; init; }
 
     /// <summary>
-    /// Restricts a range read to these sorted, disjoint ranges; other keys are neither visited nor counted. No effect
-    /// in transactions.
+    /// Restricts a range read to these sorted, disjoint ranges; other keys are neither visited nor counted. It is not
+    /// encoded in log entries, and a transaction that reads the newest revision ignores it.
     /// </summary>
     public IEnumerable<KeyPermission>? Within { get; init; }
 
@@ -104,7 +104,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public static RangeQuery Prefix(ReadOnlyMemory<byte> prefix) =>
         new(prefix.IsEmpty ? new byte[] { 0 } : prefix, Ranges.EndOfPrefix(prefix.Span));
 
-    /// <summary>Whether a key lies in a range written as a key and an end.</summary>
+    /// <summary>Whether <paramref name="candidate"/> lies in the range given by etcd's key and range_end.</summary>
     public static bool Contains(
         ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, ReadOnlySpan<byte> candidate) =>
         Ranges.Contains(key, rangeEnd, candidate);
@@ -113,7 +113,8 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
     public RangeResult Execute(IEngineView view) => Execute(view, long.MaxValue);
 
     /// <summary>
-    /// Executes the query on a view, and omits the rows beyond a memory limit, as for <see cref="AnswerBytesMax"/>.
+    /// Executes the query on a view. Rows beyond the memory limit are omitted, and <see cref="RangeResult.HasMore"/> is
+    /// then set.
     /// </summary>
     public RangeResult Execute(IEngineView view, long memoryBytesMax)
     {
@@ -127,7 +128,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         && header.CreateRevision >= CreateRevisionMin
         && (header.CreateRevision <= CreateRevisionMax || CreateRevisionMax == 0);
 
-    /// <summary>The bytes of a row that are copied.</summary>
+    /// <summary>The number of key and value bytes that the query copies for a row.</summary>
     internal int BytesOf(in Row row) =>
         row.Key.Length + (KeysOnly && SortTarget != SortTarget.Value ? 0 : row.ValueLength);
 
@@ -203,7 +204,9 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
         return collector.ToResult(kv.Revision, kv.CompactedRevision, ref kv.Budget);
     }
 
-    /// <summary>Visits only the rows that it returns, and asks the engine for the count.</summary>
+    /// <summary>
+    /// Reads a page in key order without scanning the rest of the range, and gets the total count from the engine.
+    /// </summary>
     /// <returns>Null if the range has to be scanned and sorted.</returns>
     private RangeResult? ReadPage(IEngineView view, long atRevision, ref ResponseBudget budget)
     {
@@ -231,7 +234,7 @@ public sealed record RangeQuery(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> R
 
 /// <summary>The result of a range query.</summary>
 /// <param name="Status">Ok, Compacted or FutureRevision.</param>
-/// <param name="Revision">The key space's revision at the view.</param>
+/// <param name="Revision">The store's revision when the query ran.</param>
 /// <param name="CompactedRevision">The oldest revision readable; 0 when never compacted.</param>
 /// <param name="Rows">The rows, at most the limit.</param>
 /// <param name="Count">

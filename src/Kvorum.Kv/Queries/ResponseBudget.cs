@@ -5,12 +5,15 @@ namespace Kvorum.Kv;
 /// </summary>
 internal struct ResponseBudget(long bytes, long memoryBytes)
 {
-    /// <summary>The memory that a copied row takes beside its key and value.</summary>
+    /// <summary>The memory that a copied row takes in addition to its key and value.</summary>
     public const int RowOverheadBytes = 128;
 
     private long _bytesLeft = bytes;
 
-    /// <summary>A budget without a memory limit, which is therefore equal on every node.</summary>
+    /// <summary>
+    /// A budget with only the fixed limit on key and value bytes. It has no memory limit, so it is the same on every
+    /// node.
+    /// </summary>
     public static ResponseBudget Fixed => Of(long.MaxValue);
 
     public long MemoryBytesUsed { get; private set; }

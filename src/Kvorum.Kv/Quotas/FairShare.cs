@@ -4,9 +4,9 @@ namespace Kvorum.Kv;
 public static class FairShare
 {
     /// <summary>
-    /// Whether a caller is admitted. Up to the limit, every caller is. Beyond it lies a reserve of one sixteenth, open
-    /// to users who hold less than the reserve has left, so the largest holder is refused first. Root may use a further
-    /// sixteenth.
+    /// Whether a caller may use more of the resource. Up to the limit, every caller may. Beyond it there is a reserve
+    /// of one sixteenth of the limit. A user is admitted to it only while holding less than the reserve has left, so
+    /// the heaviest user is refused first. Root may exceed the limit by an eighth.
     /// </summary>
     /// <param name="held">The amount that the caller holds; null for an anonymous caller.</param>
     public static bool Admits(long used, long limit, long? held, bool isRoot) =>

@@ -1,6 +1,8 @@
 namespace Kvorum.Kv;
 
-/// <summary>The leases and sessions of one user, who may have been deleted. Any thread may read it.</summary>
+/// <summary>
+/// Counts the leases and client sessions that one user owns, even after the user is deleted. Any thread may read it.
+/// </summary>
 public sealed class Holder
 {
     internal Holder(string name) => Name = name;
@@ -20,9 +22,7 @@ public sealed class Holder
     /// <summary>Approximate memory of the sessions and their results.</summary>
     public long SessionBytes { get => Volatile.Read(ref field); internal set => Volatile.Write(ref field, value); }
 
-    /// <summary>
-    /// The ids of the user's leases; null for the anonymous holder. Use it only on the applying thread.
-    /// </summary>
+    /// <summary>The ids of the user's leases; null if the name is empty. Use it only on the applying thread.</summary>
     internal SortedSet<long>? LeaseIds => Name.Length == 0 ? null : field ??= [];
 
     /// <summary>The session table's slot of this user's least recently used session; -1 for none.</summary>
@@ -31,7 +31,9 @@ public sealed class Holder
     internal int NewestSession { get; set; } = -1;
 }
 
-/// <summary>The holders by name. Those without leases or sessions are dropped whenever a holder is added.</summary>
+/// <summary>
+/// The <see cref="Holder"/> of each user, by name. Whenever one is added, those without leases or sessions are dropped.
+/// </summary>
 internal sealed class HolderTable
 {
     private volatile Holder[] _holders = [];
@@ -47,7 +49,8 @@ internal sealed class HolderTable
     }
 
     /// <summary>
-    /// Finds or adds a holder. Give it a lease or session before the next call, or it may be dropped.
+    /// Finds or adds a user's holder. The caller must give it a lease or session before the next call, which may
+    /// otherwise drop it.
     /// </summary>
     public Holder Get(string name)
     {

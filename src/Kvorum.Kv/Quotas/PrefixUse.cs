@@ -3,7 +3,7 @@ namespace Kvorum.Kv;
 /// <summary>A prefix's quota and its usage as of the last applied entry. Any thread may read it.</summary>
 public sealed class PrefixUse
 {
-    // Copied from the quota, which saves each write a cache miss.
+    // These three fields are copied from the quota, which saves a cache miss on every write.
     private readonly ReadOnlyMemory<byte> _prefix;
     private readonly long _bytesMax;
     private readonly long _keysMax;
@@ -44,7 +44,9 @@ public sealed class PrefixUse
 
     internal bool Allows(Growth growth) => !ExceedsKeys(growth) && !ExceedsBytes(growth);
 
-    /// <returns>Null if this quota alone allows the growth.</returns>
+    /// <returns>
+    /// The limit that the growth would exceed, or null. Quotas of enclosing prefixes are not checked.
+    /// </returns>
     internal QuotaExcess? Check(Growth growth) =>
         ExceedsKeys(growth) ? QuotaExcess.Of(QuotaResource.Keys, Prefix, Keys, _keysMax)
         : ExceedsBytes(growth) ? QuotaExcess.Of(QuotaResource.Bytes, Prefix, Bytes, _bytesMax)

@@ -18,7 +18,7 @@ public abstract record Quota
 
     private protected abstract long?[] Limits { get; }
 
-    /// <summary>The stored form of the limits; see docs/formats.md.</summary>
+    /// <summary>Encodes the quota for storage; see docs/formats.md.</summary>
     public byte[] Encode()
     {
         var id = Id;
@@ -42,7 +42,7 @@ public abstract record Quota
         return Read(ref input) is { } quota && input.IsComplete ? quota : null;
     }
 
-    /// <returns>Null, or why the quota cannot be set.</returns>
+    /// <returns>A message that says why the quota is invalid; null if it is valid.</returns>
     public virtual string? Check() => Array.Find(Limits, static limit => limit < 0) is { } negative
         ? $"limit: expected 0 or more, found {negative}"
         : null;
@@ -89,7 +89,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 
     private protected override long?[] Limits => [BytesMax, KeysMax];
 
-    /// <summary>Compares the bytes of the prefixes.</summary>
+    /// <summary>Compares by value, including the bytes of the prefix.</summary>
     public bool Equals(PrefixQuota? other) => other is not null && Prefix.Span.SequenceEqual(other.Prefix.Span)
         && BytesMax == other.BytesMax && KeysMax == other.KeysMax;
 
@@ -103,7 +103,9 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 /// <summary>
 /// Limits a user without the root role, while authentication is on. Deleting the user keeps the quota.
 /// </summary>
-/// <param name="User">Empty for the default, which supplies the limits that a user's own quota leaves out.</param>
+/// <param name="User">
+/// The user's name; empty for the default quota, which supplies any limit that a user's own quota does not set.
+/// </param>
 public sealed record UserQuota(string User) : Quota
 {
     /// <summary>The <see cref="WorkMax"/> of a user for whom none is set, at cluster version 6.</summary>

@@ -16,11 +16,11 @@ public enum QuotaResource
 /// <summary>The quota that refused a request.</summary>
 /// <param name="Subject">The user, or the prefix with unprintable bytes as <c>\xNN</c>.</param>
 /// <param name="Use">
-/// The usage before the request. For work, it is the request's own, counted until it exceeded the limit.
+/// The usage before the request. For a work quota, it is the request's own work, counted until it exceeded the limit.
 /// </param>
 public sealed record QuotaExcess(QuotaResource Resource, string Subject, long Use, long Limit)
 {
-    /// <summary>Names the quota, its use and its limit.</summary>
+    /// <summary>Returns a message with the quota, its usage and its limit.</summary>
     public override string ToString() => Resource switch
     {
         QuotaResource.Bytes => $"prefix '{Subject}' holds {Use} of {Limit} bytes, and the write does not fit",

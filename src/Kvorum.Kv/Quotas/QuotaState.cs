@@ -13,15 +13,20 @@ public sealed class QuotaState
     private readonly byte[] _common = [];
 
     /// <summary>
-    /// Each prefix's 16 bytes after the shared ones, stored contiguously so that a search has few cache misses.
+    /// For each prefix, the 16 bytes that follow <c>_common</c>, as an integer. They are stored contiguously, so that a
+    /// search has few cache misses.
     /// </summary>
     private readonly UInt128[] _heads;
 
-    /// <summary>The effective limits per user, with defaults filled in. It is never enumerated.</summary>
+    /// <summary>
+    /// The effective limits per user, with defaults filled in. It is never enumerated, since hash order is not
+    /// deterministic.
+    /// </summary>
     private readonly Dictionary<string, UserQuota> _limits;
 
     /// <summary>
-    /// The explicit work quotas per user, with the default under the empty name. It is never enumerated.
+    /// The explicit work quota of each user, with the default under the empty name. It is never enumerated, since hash
+    /// order is not deterministic.
     /// </summary>
     private readonly Dictionary<string, long?> _work;
 
@@ -72,7 +77,10 @@ public sealed class QuotaState
 
     public bool HasByteQuota { get; }
 
-    /// <summary>The limits in force for a user without the root role: its own, or else the default's.</summary>
+    /// <summary>
+    /// The effective limits for a user without the root role. Limits that the user's own quota does not set come from
+    /// the default quota.
+    /// </summary>
     public UserQuota LimitsOf(string user) => _limits.GetValueOrDefault(user, _default);
 
     /// <summary>
@@ -97,7 +105,9 @@ public sealed class QuotaState
     }
 
     /// <summary>Creates a state from stored quotas, with zero usage.</summary>
-    /// <returns>Null if there are too many, one has no limit, or they are not in the order of <see cref="All"/>.
+    /// <returns>
+    /// Null if there are too many quotas, one is invalid or has no limit, or they are not in the order of
+    /// <see cref="All"/>.
     /// </returns>
     public static QuotaState? Create(IReadOnlyList<Quota> quotas) =>
         quotas.Count <= Quota.CountMax && quotas.All(static quota => quota.HasLimit && quota.Check() is null)
@@ -134,8 +144,9 @@ public sealed class QuotaState
     ]);
 
     /// <summary>
-    /// Walks up from the last quota that does not sort after the key, to the first that matches it. This works because
-    /// a prefix of a key is also a prefix of every string that sorts between the two.
+    /// Finds the longest quota prefix that matches a key. <paramref name="use"/> must be the last quota that sorts at
+    /// or before the key, and the search follows its parents. This works because any prefix of the key is also a prefix
+    /// of every string that sorts between that prefix and the key.
     /// </summary>
     private static PrefixUse? Enclosing(PrefixUse? use, ReadOnlySpan<byte> key)
     {

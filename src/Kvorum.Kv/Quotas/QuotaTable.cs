@@ -69,7 +69,9 @@ internal sealed class QuotaTable(IEngine engine)
         Stage(quota, use);
     }
 
-    /// <param name="use">What <see cref="QuotaState.Find"/> returns for the key.</param>
+    /// <param name="use">
+    /// The quota with the longest prefix of the changed key, from <see cref="QuotaState.Find"/>.
+    /// </param>
     public void Count(PrefixUse? use, Growth growth)
     {
         for (; use is not null && growth != default; use = use.Parent)

@@ -38,7 +38,7 @@ internal sealed class MetadataPersister
     public int ClusterVersion { get; private set; } = Kv.ClusterVersion.Initial;
 
     /// <summary>Fills the tables from the engine. At startup, call it before <see cref="StartTracking"/>.</summary>
-    /// <returns>The running hash.</returns>
+    /// <returns>The stored state hash.</returns>
     /// <exception cref="EngineCorruptException">The records are inconsistent.</exception>
     public ulong Load()
     {
@@ -54,7 +54,7 @@ internal sealed class MetadataPersister
             Check(_leases.Find(lease) is not null, "a key is attached to a missing lease");
             _leases.Attach(lease, id[8..]);
         });
-        _changed.Clear(); // If change tracking is already on, it has recorded the loaded items as changes.
+        _changed.Clear(); // Loading is not a change, but was recorded as one if tracking is already on.
         return _hash;
     }
 

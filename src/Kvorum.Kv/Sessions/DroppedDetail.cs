@@ -1,6 +1,9 @@
 namespace Kvorum.Kv;
 
-/// <summary>Reconstructs from key history the rows of a result that was too large to record.</summary>
+/// <summary>
+/// Rebuilds the rows of a retried command's result from the key history, when they were too large for the client
+/// session to record.
+/// </summary>
 public static class DroppedDetail
 {
     /// <param name="result">A result with <see cref="CommandResult.IsDetailDropped"/> set.</param>

@@ -20,8 +20,9 @@ internal static class ResultCodec
     private const int KeyValueBytesMin = 2 + 4 + (4 * 8);
 
     /// <summary>
-    /// Encodes a detail. Returns null if there is none or it exceeds <see cref="KvLimits.RecordedDetailBytesMax"/>,
-    /// except that an oversized transaction result keeps its success flag.
+    /// Encodes a result's detail. Returns null if there is none, or if it exceeds
+    /// <see cref="KvLimits.RecordedDetailBytesMax"/>. An oversized transaction result is instead reduced to its success
+    /// flag.
     /// </summary>
     public static byte[]? Encode(object? detail, out bool isDropped)
     {
@@ -174,7 +175,7 @@ internal static class ResultCodec
         output.Bytes(row.Value);
     }
 
-    /// <summary>Null when the bytes are malformed, or hold <see cref="NothingTag"/>.</summary>
+    /// <summary>Decodes one part of a detail. Returns null for malformed bytes or <see cref="NothingTag"/>.</summary>
     private static object? Read(ref ByteReader input, int depth)
     {
         if (depth > 2 * (Txn.DepthMax + 1))

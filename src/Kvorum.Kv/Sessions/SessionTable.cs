@@ -14,7 +14,7 @@ namespace Kvorum.Kv;
 /// discarded.
 /// </para>
 /// <para>
-/// Every idempotency key creates a session, so sessions must be small: 64 bytes each, 64 per response, and about 40 for
+/// Every idempotency key creates a session, so sessions must be small: 64 bytes each, 56 per response, and about 40 for
 /// the dictionary entry. Sessions and responses are stored in two arrays and linked by slot number. Each user's
 /// sessions form an LRU list. The dictionary is never enumerated, so no result depends on hash order.
 /// </para>
@@ -24,7 +24,7 @@ internal sealed class SessionTable
     internal const int None = -1;
 
     /// <summary>
-    /// The bytes that a response counts against <see cref="KvOptions.RecordedBytesMax"/>, without its detail.
+    /// The bytes charged against <see cref="KvOptions.RecordedBytesMax"/> for each response, excluding its detail.
     /// </summary>
     internal const int ResponseBytes = 64;
 
@@ -113,7 +113,7 @@ internal sealed class SessionTable
         SessionStamp stamp, string owner, ulong fingerprint, LogIndex index, in CommandResult result,
         ref StateHash hash, ulong authRevision)
     {
-        // The lookup is repeated: the command itself may have expired sessions, this one too.
+        // Look the session up again, because the command that just ran may have expired it.
         var slot = FindOrOpen(stamp, owner, index, ref hash);
         var detail = ResultCodec.Encode(result.Detail, out var isDropped);
         var response = new RecordedResponse
@@ -183,7 +183,7 @@ internal sealed class SessionTable
         return position == None ? null : _responses[position];
     }
 
-    /// <summary>Copies the sessions as they are now, for a snapshot that is written while commands go on.</summary>
+    /// <summary>Copies the sessions, so that a snapshot can be written while further commands are applied.</summary>
     public SessionCapture Capture() => new(_sessions.Copy(), _responses.Copy());
 
     public void Clear()
@@ -195,7 +195,7 @@ internal sealed class SessionTable
         _recordedBytes = 0;
     }
 
-    /// <summary>Loads one session of a snapshot; they come in order of their last use.</summary>
+    /// <summary>Loads one stored session. Sessions must be loaded in order of their last use.</summary>
     /// <returns>The session's slot; null if it is out of order, a duplicate, or beyond the session limit.</returns>
     public int? TryLoad(UInt128 client, ulong highest, ulong lastUsed, string owner)
     {
@@ -212,7 +212,10 @@ internal sealed class SessionTable
     }
 
     /// <summary>Loads one response of a session. Responses must arrive in sequence order.</summary>
-    /// <returns>False when the sequence is out of order or out of the window.</returns>
+    /// <returns>
+    /// False if the sequence number is out of order or outside the session's window, or the responses exceed their size
+    /// limit.
+    /// </returns>
     public bool TryLoad(int slot, in RecordedResponse response)
     {
         ref var session = ref _sessions[slot];
@@ -243,7 +246,8 @@ internal sealed class SessionTable
     }
 
     /// <summary>
-    /// Returns the first holder with the highest measure, ignoring a holder whose only session is the spared one.
+    /// Chooses the user who loses a session: the first with the highest <paramref name="measure"/>. It skips a user
+    /// whose only session is in the slot <paramref name="spared"/>.
     /// </summary>
     private Holder Largest(Func<Holder, long> measure, int spared)
     {
@@ -346,7 +350,7 @@ internal sealed class SessionTable
     /// <summary>Inserts a response in sequence order. Usually it has the highest number and is appended.</summary>
     private void Insert(int slot, in RecordedResponse response)
     {
-        var added = _responses.Take(int.MaxValue); // The real bound is RecordedBytesMax, in bytes.
+        var added = _responses.Take(int.MaxValue); // No limit on slots: RecordedBytesMax bounds the responses.
         ref var session = ref _sessions[slot];
         var before = session.LastResponse;
         if (before != None && _responses[before].Sequence > response.Sequence)
@@ -410,7 +414,7 @@ internal sealed class SessionTable
         _responses.Release(dropped);
     }
 
-    /// <summary>A session; 64 bytes. A free slot has no owner.</summary>
+    /// <summary>A client session, which takes 64 bytes. In a free slot, <c>Owner</c> is null.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal struct Session
     {

@@ -8,7 +8,10 @@ namespace Kvorum.Kv;
 /// </summary>
 public sealed class InitialState : IDisposable
 {
-    /// <summary>The state counts as log entry 1, so a node that lacks it cannot catch up from the log alone.</summary>
+    /// <summary>
+    /// The log index of the state. It is 1, not 0, so that a node without the state cannot catch up from the log alone
+    /// and must be sent a snapshot.
+    /// </summary>
     private static readonly LogIndex Applied = new(1);
 
     private readonly IEngine _engine = MemoryEngine.Create();
@@ -26,10 +29,13 @@ public sealed class InitialState : IDisposable
     /// </summary>
     public QuotaState Quotas { get; set; } = QuotaState.Empty;
 
-    /// <summary>If set, every row is added by <see cref="PutReference"/>, and no value stays in memory.</summary>
+    /// <summary>
+    /// Fetches values on demand, so that they need not be held in memory. If it is set, add every row with
+    /// <see cref="PutReference"/>.
+    /// </summary>
     public ValueResolver? Resolver { get; init; }
 
-    /// <summary>Adds a version of a key. Its revision is above all earlier ones.</summary>
+    /// <summary>Adds a version of a key. Its revision must be higher than that of every row added before.</summary>
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header) =>
         PutReference(key, value, value.Length, header);
 
@@ -55,7 +61,7 @@ public sealed class InitialState : IDisposable
         _leases.Count < new KvOptions().LeasesMax
         && _leases.TryAdd(id, new LeaseView(id, ttlSeconds, Applied.Value, []) { SecondsLeft = ttlSeconds });
 
-    /// <summary>Names the user who holds a lease; nothing happens if there is no such lease.</summary>
+    /// <summary>Sets the user who owns a lease. It does nothing if there is no such lease.</summary>
     public void SetOwner(long id, string user)
     {
         if (_leases.TryGetValue(id, out var lease))
@@ -73,7 +79,7 @@ public sealed class InitialState : IDisposable
     /// <summary>
     /// Captures the finished state, after the last row was added. The lease of every live key must exist.
     /// </summary>
-    /// <param name="revision">At least that of the last row.</param>
+    /// <param name="revision">The store's revision, which must be at least that of the last row.</param>
     /// <param name="compactedRevision">The oldest revision that can be read; 0 for all.</param>
     public KvCapture Capture(long revision, long compactedRevision)
     {

@@ -58,18 +58,20 @@ public sealed class KvCapture : IDisposable
     public IReadOnlyList<LeaseView> Leases => _leases;
 
     /// <summary>
-    /// Leaves out the tokens and the member secret, for the state of a new cluster: the former cluster's members know
-    /// the secret, and a token may have been revoked in entries that this replica never received.
+    /// Removes the login tokens and the member secret, before the capture is used to start a new cluster. The old
+    /// cluster's members know the secret, and a token may have been revoked by entries that this replica never
+    /// received.
     /// </summary>
     public void DropSecrets() => Auth = Auth.With(memberSecret: 0, tokens: TokenMap.Of([]));
 
-    /// <summary>Visits every row as <see cref="IEngineView.ScanAll"/> does.</summary>
+    /// <summary>Visits all stored rows, including tombstones, sorted by key and then revision.</summary>
     public void ScanAll<TVisitor>(ref TVisitor visitor)
         where TVisitor : IRowVisitor, allows ref struct => _view.ScanAll(ref visitor);
 
     /// <summary>
-    /// Visits rows, in no particular order, for a format that stores every version of a list in full. Such a history
-    /// grows quadratically with the number of appends, and the storage quota does not bound it.
+    /// Visits the rows, in no particular order, for export to a format that stores every version of a list in full. It
+    /// may omit the history, which in that format grows quadratically with the number of appends and is not bounded by
+    /// the storage quota.
     /// </summary>
     /// <param name="expansionBytesMax">
     /// History is omitted if expanding deltas to full lists adds more bytes than this.
@@ -91,7 +93,8 @@ public sealed class KvCapture : IDisposable
             return CompactedRevision;
         }
 
-        // A watch may start at the compacted revision, so its deletes and the rows they delete are included.
+        // Export the state before the last revision, and then that revision's changes. A watch may start at the
+        // compacted revision, so it needs that revision's tombstones and the rows that they delete.
         _view.Scan(KeyRange.From(default), Revision - 1, ref visitor);
         _view.ScanHistory(KeyRange.From(default), Revision, ref visitor);
         return Revision;

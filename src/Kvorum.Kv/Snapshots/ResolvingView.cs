@@ -7,8 +7,8 @@ public delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
 
 /// <summary>Wraps a view whose rows hold references, and replaces each reference with its value.</summary>
 /// <param name="references">
-/// The wrapped view. Its type is concrete, because with the interface the AOT compiler would instantiate nested visitor
-/// types endlessly.
+/// The wrapped view. It is declared as a concrete type, because with <c>IEngineView</c> the AOT compiler would
+/// instantiate nested visitor types endlessly.
 /// </param>
 internal sealed class ResolvingView(MemoryView references, ValueResolver resolve) : IEngineView
 {

@@ -17,7 +17,10 @@ internal static class SnapshotFormat
     /// <summary>The first version with the remaining TTLs of leases.</summary>
     public const ushort VersionWithSecondsLeft = 4;
 
-    /// <summary>The first version with a cluster version. Not written at the initial cluster version.</summary>
+    /// <summary>
+    /// The first format version that stores the cluster version. A cluster at cluster version 1 still writes the
+    /// previous format.
+    /// </summary>
     public const ushort VersionWithClusterVersion = 5;
 
     /// <summary>The first version with users and roles.</summary>
@@ -40,7 +43,7 @@ internal static class SnapshotFormat
     public const byte DetailFlag = 1;
     public const byte DetailDroppedFlag = 2;
 
-    /// <summary>Row bytes after the tag, before lease, key and value.</summary>
+    /// <summary>The size of a row's fixed fields, which follow its tag and precede its lease, key and value.</summary>
     public const int RowBytes = 1 + 2 + 4 + 8 + 4 + 8 + 8;
 
     public const int SessionBytes = 16 + 8 + 8 + 4;
@@ -53,10 +56,10 @@ internal static class SnapshotFormat
 
     public const int AlarmBytes = 8 + 1;
 
-    /// <summary>Bytes handed to the sink at once.</summary>
+    /// <summary>The size of the buffer through which a snapshot body is written and read.</summary>
     public const int ChunkBytes = 65_536;
 
-    /// <summary>The version that every member can read at a cluster version.</summary>
+    /// <summary>Returns the format version to write at a cluster version, so that every member can read it.</summary>
     public static ushort VersionAt(int clusterVersion) => clusterVersion switch
     {
         ClusterVersion.Initial => VersionWithSecondsLeft,

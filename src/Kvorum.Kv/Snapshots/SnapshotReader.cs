@@ -22,10 +22,10 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
     private readonly ListBuffer _previousValue = new();
     private readonly List<(long Lease, byte[] Key)> _leased = [];
 
-    /// <summary>Set by <see cref="ReadTo"/>.</summary>
+    /// <summary>The snapshot's users, roles and tokens, set by <see cref="ReadTo"/>.</summary>
     public AuthState Auth { get; private set; } = AuthState.Empty;
 
-    /// <summary>Set by <see cref="ReadTo"/>.</summary>
+    /// <summary>The snapshot's migration, if it has one, set by <see cref="ReadTo"/>.</summary>
     public Migration? Migration { get; private set; }
 
     /// <summary>The quotas and their usage, set by <see cref="ReadTo"/>.</summary>

@@ -27,8 +27,8 @@ public enum CommandStatus : byte
     UnknownSession = 5,
 
     /// <summary>
-    /// The sequence number is below the session's window. The command is not run, and any earlier response to it has
-    /// been discarded.
+    /// The sequence number is older than those for which the session keeps responses. The command is not run, and any
+    /// earlier response to it has been discarded.
     /// </summary>
     SequenceTooOld = 6,
 
@@ -66,7 +66,8 @@ public enum CommandStatus : byte
     TooManyAlarms = 15,
 
     /// <summary>
-    /// The rows asked for do not fit one response. Decided before proposing: never the result of a log entry.
+    /// The requested rows do not fit in one response. This is decided before the command is proposed, so it is never
+    /// the result of a log entry.
     /// </summary>
     ResponseTooLarge = 16,
 
@@ -98,7 +99,9 @@ public enum CommandStatus : byte
     /// <summary>A grant or revocation names no permission.</summary>
     PermissionMissing = 26,
 
-    /// <summary>The sender lacks a permission. Not recorded in its session, so a retry is checked again.</summary>
+    /// <summary>
+    /// The sender lacks a permission. This status is not recorded in the session, so a retry is checked again.
+    /// </summary>
     PermissionDenied = 27,
 
     RoleNotGranted = 28,
@@ -110,21 +113,29 @@ public enum CommandStatus : byte
     /// <summary>The change would remove root while authentication is on, or has an invalid name or range.</summary>
     InvalidAuthChange = 31,
 
-    /// <summary>The sender's credentials were verified before its password changed or it was created again.</summary>
+    /// <summary>
+    /// The sender's credentials are outdated: since they were verified, the user's password was changed, or the user
+    /// was deleted and created again.
+    /// </summary>
     AuthRevisionOld = 32,
 
     /// <summary>The change would exceed <see cref="AuthLimits"/>.</summary>
     AuthLimitExceeded = 33,
 
-    /// <summary>A <see cref="Migration"/> is not finished. Not recorded in a session, so a later retry runs.</summary>
+    /// <summary>
+    /// The store refuses writes until its <see cref="Migration"/> is finished. This status is not recorded in the
+    /// session, so a later retry can run.
+    /// </summary>
     Migrating = 34,
 
-    /// <summary>A <see cref="MigrationCommand"/> does not fit the store or the phase of its migration.</summary>
+    /// <summary>
+    /// A <see cref="MigrationCommand"/> is not allowed in the store's current state or migration phase.
+    /// </summary>
     MigrationRefused = 35,
 
     /// <summary>
-    /// A <see cref="Quota"/> refuses it, and <see cref="CommandResult.Detail"/> is the <see cref="QuotaExcess"/>. Not
-    /// recorded in a session, so a later retry runs.
+    /// The command would exceed a <see cref="Quota"/>, and <see cref="CommandResult.Detail"/> is the
+    /// <see cref="QuotaExcess"/>. This status is not recorded in the session, so a later retry can run.
     /// </summary>
     QuotaExceeded = 36,
 

@@ -13,8 +13,9 @@ public sealed record KvOptions
     public int AnswersPerSessionMax { get; init; } = 64;
 
     /// <summary>
-    /// The size limit for all recorded responses, at 64 bytes each plus their details. Above it, the largest holder's
-    /// least recently used sessions are evicted. It must fit at least one full session. Default 256 MiB.
+    /// The size limit for all recorded responses, at 64 bytes each plus their details. Above it, the user whose
+    /// sessions take the most memory loses the least recently used ones. It must fit at least one full session. Default
+    /// 256 MiB.
     /// </summary>
     public long RecordedBytesMax { get; init; } = 256L << 20;
 

@@ -1,9 +1,10 @@
 namespace Kvorum.Kv;
 
 /// <summary>
-/// Replaces all users and roles, and whether they are enforced, by those of a migration's source. Revokes all tokens.
+/// Replaces all users and roles, and whether authentication is on, with those of the store being migrated from. It
+/// revokes all tokens.
 /// </summary>
-/// <param name="Auth">Its tokens and member secret are not sent.</param>
+/// <param name="Auth">The source's users and roles. Its tokens and member secret are not encoded.</param>
 public sealed record ImportAuth(AuthState Auth) : MigrationCommand
 {
     public override CommandKind Kind => CommandKind.ImportAuth;
@@ -54,8 +55,8 @@ public sealed record ImportAuth(AuthState Auth) : MigrationCommand
             return false;
         }
 
-        // After the initial copy, ignore an older auth state: the process that follows the source may send one that
-        // predates the cut-over's.
+        // After the initial copy, ignore an auth state that is older than the current one. The process that mirrors
+        // the source may still send such a state after the cut-over has imported a newer one.
         if (kv.Migration.Phase is MigrationPhase.Copying || Auth.Revision >= kv.Auth.State.Revision)
         {
             kv.Auth.Replace(Auth);

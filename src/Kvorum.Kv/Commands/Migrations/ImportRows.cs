@@ -7,8 +7,9 @@ namespace Kvorum.Kv;
 /// already has.
 /// </summary>
 /// <remarks>
-/// A lease exists, without expiring, while an imported key is attached to it. A row that does not continue the history
-/// makes the migration <see cref="MigrationPhase.Failed"/>.
+/// The lease of an imported key is created with the maximum TTL, and is revoked once no key is attached to it. After
+/// the initial copy, a row that does not directly follow its key's previous version moves the migration to
+/// <see cref="MigrationPhase.Failed"/>.
 /// </remarks>
 /// <param name="After">
 /// The rows continue the source's history after this revision, which the store must have reached.
@@ -51,7 +52,9 @@ public sealed record ImportRows(long After, ReadOnlyMemory<byte> Rows) : Migrati
         }
     }
 
-    /// <summary>Appends a row of <see cref="Rows"/>. Its position in the revision follows from the order.</summary>
+    /// <summary>
+    /// Encodes one row for <see cref="Rows"/>. Its sub-revision is not stored, but follows from the order of the rows.
+    /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The key is too long.</exception>
     public static void Write(IBufferWriter<byte> rows, in Row row)
     {

@@ -1,6 +1,6 @@
 namespace Kvorum.Kv;
 
-/// <summary>The phases of a <see cref="Migration"/>, which only advance. The numbers are stored.</summary>
+/// <summary>The phases of a <see cref="Migration"/>, which only advance. The numeric values are persisted.</summary>
 public enum MigrationPhase : byte
 {
     /// <summary>Rows come from a snapshot. The migration's revision is the source's compacted revision.</summary>
@@ -25,9 +25,11 @@ public enum MigrationPhase : byte
     Failed = 5,
 }
 
-/// <summary>A copy of another store into this one, which refuses other writes until it is finished.</summary>
+/// <summary>
+/// The state of an import of another store into this one. This store refuses other writes until the import is finished.
+/// </summary>
 /// <param name="Source">The cluster id of the other store.</param>
-/// <param name="Revision">Its meaning depends on the phase.</param>
+/// <param name="Revision">A revision whose meaning depends on the phase; see <see cref="MigrationPhase"/>.</param>
 public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision)
 {
     internal const int Bytes = 1 + 8 + 8;
@@ -36,7 +38,7 @@ public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision
 
     internal bool IsActive => Phase < MigrationPhase.Finished;
 
-    /// <summary>Null unless the bytes are exactly one valid record.</summary>
+    /// <summary>Decodes a migration. Returns null unless the bytes are exactly one valid record.</summary>
     internal static Migration? Decode(ReadOnlyMemory<byte> bytes)
     {
         var input = new ByteReader(bytes);
@@ -61,7 +63,7 @@ public sealed record Migration(ulong Source, MigrationPhase Phase, long Revision
 
 /// <summary>
 /// A step of a <see cref="Migration"/>. It is safe to repeat, and needs <see cref="ClusterVersion.Migration"/>. A step
-/// that does not fit the state ends with <see cref="CommandStatus.MigrationRefused"/>.
+/// that is not allowed in the current state fails with <see cref="CommandStatus.MigrationRefused"/>.
 /// </summary>
 public abstract record MigrationCommand : Command
 {

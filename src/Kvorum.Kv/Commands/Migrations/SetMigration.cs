@@ -70,7 +70,8 @@ public sealed record SetMigration(Migration Next) : MigrationCommand
 
         if (Next.Phase is MigrationPhase.Following && kv.Migration is { Revision: var compacted })
         {
-            kv.SkipTo(Next.Revision); // Compaction may have removed the source's last rows.
+            // Advance to the source's revision, since compaction may have removed the rows of its last revisions.
+            kv.SkipTo(Next.Revision);
             kv.Compact(Math.Max(compacted, kv.CompactedRevision));
         }
 
