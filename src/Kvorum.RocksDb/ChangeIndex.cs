@@ -4,8 +4,9 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Maintains the index of one generation's changes by revision, which watches use to find missed events. Each publish
-/// adds a block. The index is derived from the rows, and is rebuilt if they were loaded or written without it.
+/// Maintains an index of changed keys by revision, which watches use to find missed events. Each publish adds a block
+/// of changes. The index is derived from the rows, so it is rebuilt after a snapshot load, or after a release without
+/// the index has written rows.
 /// </summary>
 internal sealed class ChangeIndex(Database database, uint generation)
 {
@@ -22,10 +23,10 @@ internal sealed class ChangeIndex(Database database, uint generation)
     /// <summary>The row at which the rebuild continues.</summary>
     private (byte[] Key, Revision Revision) _next = ([], default);
 
-    /// <summary>A lower bound of the revisions of the remaining blocks.</summary>
+    /// <summary>A lower bound of the revisions of the blocks that have not been deleted yet.</summary>
     private Revision _first;
 
-    /// <summary>The index has all changes from this revision on; 0 if it is complete.</summary>
+    /// <summary>The revision from which the index has all changes; 0 if it is complete.</summary>
     public long From { get; private set; } = long.MaxValue;
 
     /// <summary>The key that marks a completely rebuilt index. It sorts before the blocks.</summary>
@@ -58,7 +59,9 @@ internal sealed class ChangeIndex(Database database, uint generation)
     /// <summary>Ends the current block. It is called for every publish that raises the revision.</summary>
     public void Publish(Batch batch, long revision) => EndBlock(batch, EndOf(revision));
 
-    /// <summary>Indexes some of the rows before <see cref="From"/>, each in a block of its own.</summary>
+    /// <summary>
+    /// Runs one step of the rebuild: indexes a batch of the rows older than <see cref="From"/>, with one block per row.
+    /// </summary>
     public void RebuildSlice(PublishedRocksState published, Batch batch)
     {
         var block = new ArrayBufferWriter<byte>();

@@ -3,9 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// Iterates over the stored keys in [start, end), and skips long runs of RocksDB deletion markers. When the native
-/// iterator reaches its skip limit, the cursor scans only the gaps between the cached runs, and then caches the
-/// combined run.
+/// Iterates over the stored keys in [start, end), and jumps over long runs of RocksDB deletion markers. When the native
+/// iterator gives up after too many markers, the cursor searches only the gaps between the runs that are already
+/// cached. It then caches the whole stretch that it crossed as one run.
 /// </summary>
 internal sealed class Cursor(PublishedRocksState published, byte[] start, byte[] end, bool isFullScan = false)
     : IForwardCursor
@@ -39,7 +39,7 @@ internal sealed class Cursor(PublishedRocksState published, byte[] start, byte[]
         _iterator.Seek(Known.Find(key, published.Number)?.End ?? key) ? CopyKey()
         : _iterator.HasReachedSkipLimit && MoveTo(FirstFrom([.. key]));
 
-    /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
+    /// <summary>Moves to the last key before <paramref name="key"/>. Returns false if there is none.</summary>
     public bool SeekBefore(ReadOnlySpan<byte> key) =>
         _iterator.SeekBefore(key) ? CopyKey() : _iterator.HasReachedSkipLimit && MoveTo(LastBefore([.. key]));
 

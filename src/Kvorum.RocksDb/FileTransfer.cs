@@ -37,7 +37,7 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (IOException e) when (IsRefusal(e) && Status.TextOf(e) is { } text)
         {
-            // The usual advice is to restart, but the node continues and sends rows instead.
+            // Replace the usual message, which advises a restart. The node keeps running, and sends rows instead.
             throw new IOException($"RocksDB cannot create a checkpoint: {text}.");
         }
         finally
@@ -51,7 +51,7 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
     {
         try
         {
-            // Leftover files would become part of the received database.
+            // Delete any leftover files first, or they would become part of the received database.
             DropReceived();
             FileArchive.Check(!Directory.Exists(Switch.Incoming), $"'{Switch.Incoming}' cannot be emptied");
             disk.CreateDirectory(Switch.Incoming);
@@ -76,8 +76,9 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         }
         catch (Exception e) when (IsRefusal(e))
         {
-            // Clean up only after harmless failures. Any other stops the node, and the leftover files then make it
-            // request a row snapshot after its restart.
+            // Clean up only after a harmless failure. Any other failure stops the node. The leftover files then tell
+            // it,
+            // after its restart, to request a snapshot of rows instead of files.
             DropReceived();
             throw;
         }
@@ -97,7 +98,9 @@ internal sealed class FileTransfer(IDisk disk, string path, RocksOptions options
         return hasReceived;
     }
 
-    /// <summary>The failures that <see cref="IFileEngine"/> lists as harmless.</summary>
+    /// <summary>
+    /// Whether the failure is one that <see cref="IFileEngine"/> defines as harmless, so that only the transfer fails.
+    /// </summary>
     private static bool IsRefusal(Exception error) => error is (IOException and not SyncFailedException)
         or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;
 

@@ -6,7 +6,9 @@ namespace Kvorum.RocksDb;
 /// <summary>Reads a published state as of an earlier revision, by combining its newest rows and its history.</summary>
 internal readonly struct PastReader(PublishedRocksState published, long revision)
 {
-    /// <summary>The key's last row in the history at or before the revision, if the key existed then.</summary>
+    /// <summary>
+    /// Gets a key's row as of the revision from the history table. Returns false if the key did not exist then.
+    /// </summary>
     public bool TryGetOld(ReadOnlySpan<byte> key, out Row row)
     {
         using var history = OpenHistory(key);
@@ -19,7 +21,7 @@ internal readonly struct PastReader(PublishedRocksState published, long revision
         return exists;
     }
 
-    /// <summary>The history of one key up to the revision.</summary>
+    /// <summary>Opens a cursor over one key's history rows up to the revision.</summary>
     public Cursor OpenHistory(ReadOnlySpan<byte> key) => new(
         published, Keys.HistoryStart(published.State.Generation, key),
         Keys.History(published.State.Generation, key, new Revision(revision, int.MaxValue)));

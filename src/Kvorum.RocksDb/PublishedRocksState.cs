@@ -44,7 +44,9 @@ internal sealed class PublishedRocksState
     public nint Reads =>
         Volatile.Read(ref _holders) > 0 ? field : throw new ObjectDisposedException(nameof(PublishedRocksState));
 
-    /// <summary>Whether a reader holds this state or an older one. It is meaningful only on the newest state.</summary>
+    /// <summary>
+    /// Whether any reader still holds this state or an older one. It is meaningful only on the newest state.
+    /// </summary>
     public bool IsDatabaseShared => Volatile.Read(ref _holders) > 1 || Database.Holders > 2;
 
     public RowReader Reader => field ??= new RowReader(
@@ -67,8 +69,8 @@ internal sealed class PublishedRocksState
     }
 
     /// <summary>
-    /// The cached runs of deletion markers that are valid for this snapshot: the current set, or the set as of its
-    /// creation if a later snapshot has added any.
+    /// Returns the cached runs of deletion markers that are valid for this snapshot. That is the current cache, unless
+    /// a later snapshot has added a run to it. In that case it is the cache as it was when this snapshot was taken.
     /// </summary>
     public DeletedRangeSet KnownMarkers(Table table)
     {

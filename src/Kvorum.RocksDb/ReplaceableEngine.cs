@@ -5,7 +5,7 @@ using Kvorum.Storage;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// A node's engine: a <see cref="RocksEngine"/> that is closed and opened again when received files replace its own.
+/// Wraps a node's <see cref="RocksEngine"/>, and closes and reopens it when files received from a peer replace its own.
 /// </summary>
 internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 {
@@ -75,8 +75,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         lock (_switching)
         {
-            // Space is needed for the stream, and for the checkpoint if it is a copy or its files are compacted
-            // meanwhile.
+            // Require twice the data's size: once for the outgoing stream, and once for the checkpoint. Its hard links
+            // cost space if RocksDB compacts the files meanwhile, and it is a full copy where links are unsupported.
             DemandRoomFor(2 * BytesUsed);
             _transfer.Send(_engine.Newest.Database, _format, begin);
         }
@@ -91,7 +91,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         lock (_switching)
         {
-            _engine.Flush(); // Closing would not report a failure.
+            _engine.Flush(); // Flush explicitly, because closing the database would not report a failure.
             Interlocked.Exchange(ref _isSwitching, 1);
             try
             {
@@ -113,7 +113,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 
     public IEngineView OpenView()
     {
-        // Open the view before checking the flag, so that a concurrent switch either sees the view or is seen here.
+        // Open the view before checking the flag. Then either a concurrent switch sees this view and waits for it,
+        // or this thread sees the flag and waits for the switch.
         try
         {
             var view = _engine.OpenView();
@@ -206,7 +207,9 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         var database = _engine.Newest.Database;
         _engine.Dispose();
-        SpinWait.SpinUntil(() => database.IsClosed); // A reader that has noticed the switch may be the last holder.
+
+        // Wait for the close: a concurrent OpenView may still hold the last reference for a moment.
+        SpinWait.SpinUntil(() => database.IsClosed);
         _transfer.Switch.Commit();
         _transfer.Switch.Finish();
         _engine = _open();

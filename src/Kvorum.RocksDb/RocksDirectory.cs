@@ -7,8 +7,8 @@ namespace Kvorum.RocksDb;
 public static class RocksDirectory
 {
     /// <summary>
-    /// Opens the engine as <see cref="RocksEngine.Open"/> does, with the same exceptions. It can also send its files to
-    /// another member, and replace them with the leader's.
+    /// Opens the engine as <see cref="RocksEngine.Open"/> does, with the same exceptions. The returned engine can also
+    /// send its files to another member, and replace them with the leader's.
     /// </summary>
     /// <remarks>
     /// It first deletes the files of an interrupted transfer, so the node's data directory must be locked, as it is in

@@ -31,8 +31,8 @@ public sealed partial class RocksEngine
     private long _bytesGoal = long.MaxValue;
 
     /// <summary>
-    /// The bytes dropped since space was last reclaimed. It starts high, because an earlier process may have left any
-    /// amount.
+    /// The bytes of history dropped since disk space was last reclaimed. It starts very high, because an earlier
+    /// process may have left any amount unreclaimed.
     /// </summary>
     private long _droppedBytes = long.MaxValue / 2;
 
@@ -121,7 +121,9 @@ public sealed partial class RocksEngine
         StoreSizes(_staging.Batch);
     }
 
-    /// <summary>Counts some of the rows that were written before sizes were stored.</summary>
+    /// <summary>
+    /// Runs one step of the initial count, which sums the sizes of rows written before sizes were stored.
+    /// </summary>
     /// <returns>Whether more are left.</returns>
     private bool CountSlice()
     {
@@ -169,15 +171,17 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// Whether to start a full RocksDB compaction. It rewrites all data, so it normally waits until an eighth as much
-    /// was dropped and the files reach 1.5 times the data limit. Half the limit suffices for files that are mostly
-    /// waste, which are cheap to compact. A store that is short of disk space or above its quota accepts no writes, and
-    /// cannot wait.
+    /// Whether to start a full RocksDB compaction to reclaim disk space. It rewrites all data, so it normally waits
+    /// until the dropped history amounts to an eighth of the data, and the files have reached 1.5 times the size limit.
+    /// The factor is 0.5 if the files are mostly waste, which makes them cheap to compact, and 1 if the disk is nearly
+    /// full. A store whose live data exceeds its quota compacts after any drop, since it accepts no writes and cannot
+    /// wait. Many deletion markers also trigger a compaction.
     /// </summary>
-    /// <param name="isDropping">More rows are about to be dropped.</param>
+    /// <param name="isDropping">Whether maintenance is about to drop more rows.</param>
     private bool IsReclaimDue(bool isDropping)
     {
-        // Compact for deletion markers only if the disk can hold a second copy, because a backup may pin all old files.
+        // Compact to remove deletion markers only if the disk can hold a second copy of the data, because a running
+        // backup may prevent the old files from being freed.
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
         {
             var needed = RequiredFreeBytes + BytesUsed;
@@ -206,8 +210,9 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// New files of the last level use LZ4 while the uncompressed data is below a quarter of its limit. Beyond that
-    /// they use Zstandard until a restart, so that a store of this size does not switch back and forth.
+    /// Chooses the compression for new files of the last level. They use LZ4 while the uncompressed data is below a
+    /// quarter of its limit. Beyond that they use Zstandard until a restart, so that a store near the threshold does
+    /// not switch back and forth.
     /// </summary>
     private void ChooseCompression()
     {
@@ -216,8 +221,8 @@ public sealed partial class RocksEngine
         var isDue = hasSpace ? limit < long.MaxValue && _database.IsLastLevelFast is null
             : _database.IsLastLevelFast is true;
 
-        // The change writes an options file, and a failed write stops the node. Require little free space for
-        // Zstandard, which a nearly full disk needs most.
+        // Changing the compression writes an options file, and a failed write stops the node, so check for free space.
+        // Require only 1 MiB for the switch to Zstandard, because a nearly full disk needs that switch most.
         var freeBytesMin = hasSpace ? _buffersBytesMax : 1 << 20;
         if (isDue && _isCompressed && _isCounted && DiskSpace.Of(_path).FreeBytes >= freeBytesMin)
         {

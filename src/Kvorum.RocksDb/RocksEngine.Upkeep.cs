@@ -2,17 +2,18 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Records, compaction, and loading a snapshot.</summary>
+/// <summary>The engine's metadata records, background maintenance, and loading of snapshots.</summary>
 public sealed partial class RocksEngine
 {
     /// <summary>The number of rows that one maintenance step drops.</summary>
     private const int DroppedRowsMax = 1_024;
 
-    /// <summary>The work list of a snapshot is written in batches of this size.</summary>
+    /// <summary>While a snapshot is loaded, compaction's work list is written in batches of this size.</summary>
     private const long LoadedBytesMax = 1 << 20;
 
     /// <summary>
-    /// The key of the last loaded row. That row is buffered until the next shows whether it is the key's newest.
+    /// The key of the last loaded snapshot row. That row is buffered until the next one shows whether it is the key's
+    /// newest version, which decides the table that it goes into.
     /// </summary>
     private byte[] _loadedKey = [];
 
@@ -101,7 +102,7 @@ public sealed partial class RocksEngine
 
     public void Clear()
     {
-        // Load into a new generation, so that the old state stays intact until the new one is published.
+        // Load into a new generation (key prefix), so that the old state stays intact until the new one is published.
         _staging.Clear();
         _batch.Clear();
         Array.ForEach(_loaders, loader => loader.Discard());
@@ -110,7 +111,7 @@ public sealed partial class RocksEngine
         EndCount();
         _stagedSizes = default;
         _generation++;
-        // Open views keep the old caches.
+        // Create new caches instead of clearing the old ones, which open views still use.
         _caches = new ScanCaches(0);
         _index = new ChangeIndex(_database, _generation);
         _keyCount = 0;
@@ -198,7 +199,8 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// Deletes the generations that a snapshot replaced, and any left by an incomplete snapshot load.
+    /// Deletes the keys of all other generations (key prefixes): those that a snapshot replaced, and any left by an
+    /// incomplete snapshot load.
     /// </summary>
     private void DropOtherGenerations()
     {
@@ -207,7 +209,8 @@ public sealed partial class RocksEngine
             _batch.DeleteRange(Keys.Generation(1), Keys.Generation(_generation));
         }
 
-        // A needless range tombstone would keep the next snapshot's files out of the last level.
+        // Delete later generations only if they have keys. A needless range tombstone would prevent the next
+        // snapshot's files from being ingested into the last level.
         var start = Keys.Generation(_generation + 1);
         var end = Keys.Generation(uint.MaxValue);
         using var cursor = _database.Iterate(start, end);

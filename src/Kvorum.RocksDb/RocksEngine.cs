@@ -47,7 +47,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     private ChangeIndex _index;
 
     /// <summary>
-    /// The generation that rows are written to. It differs from the published one only during a snapshot load.
+    /// The generation (key prefix) under which rows are written. Each snapshot load starts a new one, so it differs
+    /// from the published generation only during a load.
     /// </summary>
     private uint _generation;
 
@@ -57,7 +58,9 @@ public sealed partial class RocksEngine : IDeltaEngine
     /// <summary>A lower bound of the keys in compaction's work list.</summary>
     private byte[] _workStart;
 
-    /// <summary>The key whose newest row was looked up last, which is nearly always the one to be written.</summary>
+    /// <summary>
+    /// The stored key of the last lookup. Its row is cached, because it is nearly always the next key to be written.
+    /// </summary>
     private byte[]? _foundKey;
 
     private byte[]? _foundRow;
@@ -132,7 +135,9 @@ public sealed partial class RocksEngine : IDeltaEngine
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
                 _bytesUsed = fileBytes + _bufferedBytes;
                 MeasureCompression(fileBytes);
-                _database.ReportBackgroundError(); // Checked here because even an idle node polls the size.
+
+                // Check for background errors here, because even an idle node polls this property.
+                _database.ReportBackgroundError();
                 newest.Release();
                 Volatile.Write(ref _measuredAt, now);
             }
@@ -208,7 +213,10 @@ public sealed partial class RocksEngine : IDeltaEngine
         where TVisitor : IRowVisitor, allows ref struct
     {
         var (start, end) = Keys.Bounds(_generation, Table.Newest, range);
-        _foundKey = null; // Reset the cached lookup, because scanned rows must be consumed in order, from the first.
+
+        // Forget the cached lookup. Staging caches the scanned rows, and serves them only if they are requested in
+        // order, so the first one must not be served from here.
+        _foundKey = null;
         using var cursor = _staging.Merge(new Cursor(_newest, start, end), end, keepsRows: true);
         RocksView.ScanNewest(cursor, cursor.Seek(start), StagedReader, ref visitor);
     }
@@ -278,15 +286,15 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Flushes, and returns the log index that was published before the flush began. Concurrent writes may or may not
-    /// be included.
+    /// Flushes the write buffers to disk, and returns the log index that was published before the flush began.
+    /// Concurrent writes may or may not be included.
     /// </summary>
     public LogIndex Flush()
     {
         var newest = Newest;
         if (!newest.TryAddReference())
         {
-            // Another publish came in between, or the engine is closed.
+            // The state was just released, either by a newer publish or by Dispose. Retry in the first case.
             ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
             return Flush();
         }
@@ -361,7 +369,9 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     private byte[] WorkAt(long revision) => Keys.Superseded(_generation, new Revision(revision, 0), Obsolete.Row);
 
-    /// <summary>Encodes a row, and stores a large value apart from it.</summary>
+    /// <summary>
+    /// Encodes a row. From cluster version 5 on, a large value is stored separately in the values table.
+    /// </summary>
     private ReadOnlySpan<byte> WriteRow(
         ref byte[] buffer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in RowHeader header, bool isLoaded)
     {
@@ -396,7 +406,9 @@ public sealed partial class RocksEngine : IDeltaEngine
         return _foundRow;
     }
 
-    /// <summary>Begins a change of a key: indexes it, and copies its newest row, if any, to the history.</summary>
+    /// <summary>
+    /// Begins a change of a key: adds it to the change index, and copies its newest row, if any, to the history table.
+    /// </summary>
     private (byte[] Place, byte[]? Row) Supersede(
         ReadOnlySpan<byte> key, Revision revision, bool isExtended = false, bool isDelete = false)
     {
@@ -417,7 +429,8 @@ public sealed partial class RocksEngine : IDeltaEngine
 
     /// <summary>Adds a row that was superseded at <paramref name="since"/> to the history.</summary>
     /// <param name="isExtended">
-    /// Whether the next row is a delta, in which case this row must stay until the chain ends.
+    /// Whether the next version is a delta on top of this row. The row must then be kept until a complete value or a
+    /// tombstone follows.
     /// </param>
     private void AddHistory(
         bool isLoaded, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, Revision since, bool isExtended)
@@ -450,8 +463,8 @@ public sealed partial class RocksEngine : IDeltaEngine
     }
 
     /// <summary>
-    /// Adds an entry to compaction's work list. It includes the size if allowed, so that dropping the row needs no
-    /// read.
+    /// Adds an entry to compaction's work list. From cluster version 5 on it includes the row's size, so that
+    /// compaction need not read the row to account for it.
     /// </summary>
     private void AddWork(bool isLoaded, Revision since, Obsolete kind, byte[] storedKeys, long bytes)
     {
@@ -466,7 +479,8 @@ public sealed partial class RocksEngine : IDeltaEngine
         var entry = Keys.Superseded(_generation, since, kind);
         if (!isLoaded && (kind & Obsolete.Tombstone) != 0)
         {
-            // Defer this entry, because its key is not adjacent to that of the deleted row's entry.
+            // Defer the tombstone's entry. Its key is not adjacent to that of the deleted row's entry, and RocksDB
+            // inserts faster when adjacent keys arrive together.
             _staging.PutLater(entry, storedKeys);
         }
         else

@@ -119,7 +119,8 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
         {
             for (var rest = blocks.Value; !rest.IsEmpty;)
             {
-                // The first block may begin earlier, and a rebuilt index may have a change twice.
+                // Skip changes that are not after the last one seen: the first block may begin before the start
+                // revision, and a rebuilt index may list a change twice.
                 var key = ChangeBlock.Take(ref rest, out var revision, out var isDelete);
                 if (revision.CompareTo(last) <= 0)
                 {

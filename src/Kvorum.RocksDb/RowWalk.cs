@@ -22,7 +22,7 @@ internal sealed class RowWalk : IDisposable
     private byte[] _previousKey = [];
     private int _historyKeyLength;
 
-    /// <summary>Steps in the history of the current key, since the last seek.</summary>
+    /// <summary>The number of the current key's history rows stepped over since the last seek.</summary>
     private int _versions;
 
     private bool _hasHistory;
@@ -109,7 +109,9 @@ internal sealed class RowWalk : IDisposable
         _newest.Dispose();
     }
 
-    /// <summary>Seeks past the unwanted versions of a key that has many.</summary>
+    /// <summary>
+    /// Advances the history cursor. If a key has many unwanted versions, it seeks past them instead of stepping.
+    /// </summary>
     private bool MoveHistory(long fromRevision, long toRevision)
     {
         _versions++;

@@ -3,14 +3,16 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The caches that speed up one generation's scans. The writer reports every created and deleted key to them.
+/// The caches that speed up scans and counts. The writer reports every created and deleted key to them, and a snapshot
+/// load replaces them.
 /// </summary>
 internal sealed class ScanCaches(long revision)
 {
     private const int DeletesPerProbe = 1_024;
 
     /// <summary>
-    /// Ranges of stored keys that have only deletion markers, since a <see cref="PublishedRocksState.Number"/>.
+    /// For the newest and history tables, the ranges of stored keys that hold only RocksDB deletion markers. Each
+    /// records the <see cref="PublishedRocksState.Number"/> since which it is empty.
     /// </summary>
     private readonly DeletedRanges _newestMarkers = new(), _historyMarkers = new();
 
@@ -45,7 +47,8 @@ internal sealed class ScanCaches(long revision)
     }
 
     /// <summary>
-    /// After many deletes, scans and caches the run of markers at the lowest deleted key, so that no request has to.
+    /// After many deletes, scans from the lowest deleted key, which caches the run of deletion markers there. A later
+    /// request then need not step over them.
     /// </summary>
     public void Probe(PublishedRocksState published)
     {

@@ -2,8 +2,8 @@ namespace Kvorum.RocksDb;
 
 /// <summary>
 /// Runs a full RocksDB compaction in the background, which frees the space of deleted rows and removes their deletion
-/// markers. RocksDB compacts by itself only as writes arrive, so never on an idle node or in a store that exceeds its
-/// quota.
+/// markers. RocksDB compacts by itself only as writes arrive, so it would never do so on an idle node, or in a store
+/// that refuses writes because it exceeds its quota.
 /// </summary>
 internal sealed class SpaceReclaimer(Database database) : IDisposable
 {
@@ -19,8 +19,8 @@ internal sealed class SpaceReclaimer(Database database) : IDisposable
     public bool IsBusy => !_merges.IsCompleted;
 
     /// <summary>
-    /// The approximate number of deletion markers that scans may encounter. At startup only half of the stored ones
-    /// count, because the rest belong to the work list, where no scan revisits them.
+    /// The approximate number of deletion markers that scans may encounter. It starts at half the number in the files,
+    /// because the other half is in compaction's work list, which is never scanned again.
     /// </summary>
     public long Markers { get; set; } = database.SumOfTables("# deletions") / 2;
 

@@ -18,7 +18,8 @@ internal sealed class Staging(Database database) : IDisposable
     public const int RangesMax = 4_096;
 
     /// <summary>
-    /// A delete is tracked as a range, rather than per key, if at least this many scanned rows follow it.
+    /// A delete starts a range, instead of being indexed per key, if at least this many rows of the last scan still
+    /// follow it.
     /// </summary>
     private const int RangeRowsMin = 64;
 
@@ -40,7 +41,10 @@ internal sealed class Staging(Database database) : IDisposable
     /// </summary>
     private MergedCursor? _keeper;
 
-    /// <summary>The key of the scanned row that <see cref="Get"/> returned last, until it is deleted.</summary>
+    /// <summary>
+    /// The key of the cached scan row that <see cref="Get"/> returned last; null once it is deleted or another change
+    /// is staged.
+    /// </summary>
     private byte[]? _taken;
 
     /// <summary>Whether the last deleted range ends just before <see cref="_taken"/>, and so can be extended.</summary>
@@ -93,7 +97,8 @@ internal sealed class Staging(Database database) : IDisposable
         entry.Length = null;
         if (entry.IsNew)
         {
-            // Forget a key that existed only in this batch, so that scans need not skip each former holder of a lock.
+            // Drop the entry of a key that existed only in this batch. Otherwise scans would have to skip every
+            // short-lived key, such as those of a lock's former holders.
             _entries.Remove(entry);
         }
     }
@@ -158,7 +163,7 @@ internal sealed class Staging(Database database) : IDisposable
 
     public void Dispose() => Batch.Dispose();
 
-    /// <returns>The last key of the range that contains this one; null if none does.</returns>
+    /// <returns>The last key of the deleted range that contains <paramref name="key"/>; null if none does.</returns>
     private static byte[]? EndOfDeleted(List<(byte[] First, byte[] Last)> ranges, ReadOnlySpan<byte> key)
     {
         foreach (var (first, last) in ranges)
@@ -214,7 +219,7 @@ internal sealed class Staging(Database database) : IDisposable
         /// <summary>The offset of the value in the batch.</summary>
         public long Offset { get; set; }
 
-        /// <summary>Null for a deleted key.</summary>
+        /// <summary>The length of the value; null for a deleted key.</summary>
         public int? Length { get; set; }
     }
 

@@ -12,7 +12,10 @@ namespace Kvorum.RocksDb;
 /// </param>
 internal sealed class ValueCursor(PublishedRocksState published, KeyRange range, bool isFullScan) : IDisposable
 {
-    /// <summary>The iterator's skip limit, so that a run of deleted values also counts as a gap.</summary>
+    /// <summary>
+    /// The number of deletion markers after which the iterator gives up, so that a run of deleted values is handled
+    /// like any other gap.
+    /// </summary>
     private const int SkipsMax = 8;
 
     private readonly int _stepsMax = isFullScan ? 4 : 1;

@@ -2,7 +2,10 @@ using System.Buffers.Binary;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Operates on the entry of compaction's work list at an iterator's position.</summary>
+/// <summary>
+/// Measures and executes the entries of compaction's work list. Each entry names obsolete history rows, and is passed
+/// as an iterator positioned on it.
+/// </summary>
 internal static class WorkEntry
 {
     /// <summary>The accounted size of the rows that the entry drops.</summary>
@@ -42,7 +45,7 @@ internal static class WorkEntry
             return 1;
         }
 
-        // Point deletes, because many range tombstones slow down every read.
+        // Delete the chain's rows one by one, because many range tombstones would slow down every read.
         var last = entry[(entry.Length / 2)..];
         var count = 1;
         using var cursor = database.Iterate(entry[..last.Length], last);

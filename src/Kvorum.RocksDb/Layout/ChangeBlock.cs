@@ -22,7 +22,7 @@ internal static class ChangeBlock
         block.Advance(HeaderBytes + key.Length);
     }
 
-    /// <summary>Takes the first change off a block that is not empty.</summary>
+    /// <summary>Decodes the first change of a non-empty block, and advances the block past it.</summary>
     /// <returns>The changed key.</returns>
     public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out Revision revision, out bool isDelete)
     {

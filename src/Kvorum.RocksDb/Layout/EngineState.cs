@@ -28,7 +28,9 @@ internal readonly record struct EngineState(
         return bytes;
     }
 
-    /// <exception cref="EngineCorruptException">Written by a later version, or not by this engine.</exception>
+    /// <exception cref="EngineCorruptException">
+    /// The record has an unknown format, for example that of a later release.
+    /// </exception>
     public static EngineState Decode(ReadOnlySpan<byte> bytes, string path) =>
         bytes.Length == Bytes && bytes[0] == Format
             ? new EngineState(

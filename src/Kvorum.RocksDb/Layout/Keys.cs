@@ -33,20 +33,25 @@ internal enum Obsolete : byte
     Row = 0,
 
     /// <summary>
-    /// A tombstone. Its own kind keeps its entry distinct from that of a row superseded in the next revision.
+    /// A tombstone. It has its own kind so that its entry's key cannot collide with that of a row superseded in the
+    /// next revision.
     /// </summary>
     Tombstone = 1,
 
-    /// <summary>A whole value and its deltas. The entry holds the first and last history key.</summary>
+    /// <summary>
+    /// A list's complete value and the deltas after it. The entry holds their first and last history keys.
+    /// </summary>
     Chain = 2,
 
-    /// <summary>A flag, from cluster version 5 on: the entry ends with the row's size.</summary>
+    /// <summary>
+    /// A flag for an entry that ends with the size of its rows. It is used from cluster version 5 on.
+    /// </summary>
     Sized = 4,
 }
 
 /// <summary>
-/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"): the generation, the table, and the sort key within the
-/// table.
+/// Encodes RocksDB keys (docs/formats.md, "Engine on RocksDB"). Each consists of the generation, which increases with
+/// every snapshot load, the table, and the sort key within that table.
 /// </summary>
 /// <remarks>All tables share one column family, so that every flush stores a consistent state. See DESIGN.md.</remarks>
 internal static class Keys
@@ -123,7 +128,7 @@ internal static class Keys
         return stored;
     }
 
-    /// <summary>The length of the row's key in a history key.</summary>
+    /// <summary>Returns the unescaped length of the user's key within a history key.</summary>
     public static int HistoryKeyLength(ReadOnlySpan<byte> stored)
     {
         var escaped = stored[PrefixBytes..^(RevisionBytes + 2)];
@@ -185,7 +190,7 @@ internal static class Keys
         return stored;
     }
 
-    /// <summary>The revision in a key of the work list or of the changes.</summary>
+    /// <summary>Decodes the revision from a key of compaction's work list or of the change index.</summary>
     public static Revision RevisionOf(ReadOnlySpan<byte> stored) => ReadRevision(stored[PrefixBytes..]);
 
     public static Table TableOf(ReadOnlySpan<byte> stored) => (Table)stored[PrefixBytes - 1];

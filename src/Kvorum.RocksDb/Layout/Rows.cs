@@ -40,7 +40,7 @@ internal static class Rows
         return bytes;
     }
 
-    /// <summary>Writes a row that has the length of its value in place of the value.</summary>
+    /// <summary>Encodes a row whose value is stored separately. The row holds only the value's length.</summary>
     public static ReadOnlySpan<byte> WriteSeparate(ref byte[] buffer, in RowHeader header, int valueLength)
     {
         var bytes = Reserve(ref buffer, SeparateBytes);
@@ -72,7 +72,10 @@ internal static class Rows
 
     public static ListDelta Delta(ReadOnlySpan<byte> row) => new(row[DeltaHeaderBytes..]);
 
-    /// <summary>The revision of the whole value that a delta builds on; for any other row, its own.</summary>
+    /// <summary>
+    /// For a delta, returns the revision of the complete value on which its chain builds. For any other row, returns
+    /// the row's own revision.
+    /// </summary>
     public static Revision ChainStart(ReadOnlySpan<byte> row) => ReadRevision(IsDelta(row) ? row[HeaderBytes..] : row);
 
     /// <summary>Encodes a row for the history table.</summary>

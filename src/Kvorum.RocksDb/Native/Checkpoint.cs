@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>A copy of a database that shares its tables as hard links, where the file system has them.</summary>
+/// <summary>
+/// Creates a RocksDB checkpoint: a copy of a database whose SST files are hard links, if the file system supports them.
+/// </summary>
 internal static unsafe partial class Checkpoint
 {
     /// <summary>

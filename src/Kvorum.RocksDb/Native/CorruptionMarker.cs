@@ -18,7 +18,7 @@ internal static class CorruptionMarker
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The disk itself is failing. The corruption is still reported, and will be detected again.
+            // Ignore a failure to write the marker. The corruption is still reported, and will be detected again.
         }
     }
 

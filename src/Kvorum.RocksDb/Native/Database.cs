@@ -36,7 +36,9 @@ internal sealed unsafe class Database
         if (wasFast)
         {
             IsLastLevelFast = true;
-            _options.CompressLastLevel(isZstandard: true); // The SST files of a loaded snapshot still use Zstandard.
+
+            // Restore Zstandard in these options, which the SST files of a loaded snapshot are written with.
+            _options.CompressLastLevel(isZstandard: true);
         }
 
         if (error != null)
@@ -57,13 +59,16 @@ internal sealed unsafe class Database
 
     public nint Options => _options.Handle;
 
-    /// <summary>Read options that see everything written.</summary>
+    /// <summary>Read options without a snapshot, which see the latest data.</summary>
     public nint NewestReads { get; }
 
     /// <summary>Called when corruption is detected, on the thread that detected it.</summary>
     public Action<EngineCorruptException>? Damaged { get; set; }
 
-    /// <summary>Whether the last level uses LZ4; null while it has used Zstandard since the start.</summary>
+    /// <summary>
+    /// Whether the last level uses LZ4 instead of Zstandard; null if it has used Zstandard ever since the database was
+    /// opened.
+    /// </summary>
     public bool? IsLastLevelFast { get; private set; }
 
     public int Holders => Volatile.Read(ref _holders);
@@ -213,7 +218,7 @@ internal sealed unsafe class Database
         return Native.rocksdb_property_int(Handle, name, &value) == 0 ? (long)value : 0;
     }
 
-    /// <summary>The sum of these properties over all files.</summary>
+    /// <summary>Sums the named table properties over all SST files.</summary>
     public long SumOfTables(params string[] names) => TextProperty("rocksdb.aggregated-table-properties")
         .Split(';', StringSplitOptions.TrimEntries)
         .Select(pair => pair.Split('='))

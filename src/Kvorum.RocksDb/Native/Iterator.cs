@@ -5,13 +5,13 @@ namespace Kvorum.RocksDb;
 /// <summary>Iterates forward over stored keys. Not thread-safe.</summary>
 internal interface IForwardCursor : IDisposable
 {
-    /// <summary>Valid until the cursor moves.</summary>
+    /// <summary>The current key, valid until the cursor moves.</summary>
     ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>Valid until the cursor moves.</summary>
+    /// <summary>The current value, valid until the cursor moves.</summary>
     ReadOnlySpan<byte> Value { get; }
 
-    /// <summary>Goes to the first key at or after <paramref name="key"/>. False: there is none.</summary>
+    /// <summary>Moves to the first key at or after <paramref name="key"/>. Returns false if there is none.</summary>
     bool Seek(ReadOnlySpan<byte> key);
 
     bool MoveNext();
@@ -94,7 +94,7 @@ internal sealed unsafe class Iterator : IForwardCursor
         return IsAtKey();
     }
 
-    /// <summary>Goes to the last key before <paramref name="key"/>. False: there is none.</summary>
+    /// <summary>Moves to the last key before <paramref name="key"/>. Returns false if there is none.</summary>
     public bool SeekBefore(ReadOnlySpan<byte> key)
     {
         fixed (byte* bytes = key)

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Keeps glibc's heaps near the size that RocksDB uses. Does nothing with other C libraries.</summary>
+/// <summary>
+/// Limits how much freed memory glibc's allocator retains for RocksDB. It does nothing with other C libraries.
+/// </summary>
 internal static unsafe class NativeHeap
 {
     private static readonly TimeSpan TrimInterval = TimeSpan.FromSeconds(10);
@@ -25,8 +27,9 @@ internal static unsafe class NativeHeap
     }
 
     /// <summary>
-    /// Returns free pages to the system regularly (malloc_trim(3)). A node's work moves between threads, and glibc
-    /// has up to eight heaps per core for them. Each would grow to the size of the block cache, and stay there.
+    /// Starts a timer that returns free pages to the system (malloc_trim(3)). glibc keeps up to eight heaps per core,
+    /// and a node's work moves between threads. Without trimming, each heap would grow to the size of the block cache
+    /// and never shrink.
     /// </summary>
     public static IDisposable? StartTrimming()
     {

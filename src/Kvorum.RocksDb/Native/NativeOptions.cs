@@ -47,8 +47,8 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_log_file_size(Handle, 4 << 20);
         rocksdb_options_set_stats_dump_period_sec(Handle, 0);
 
-        // A filter or index larger than a cache shard would be reread at every lookup. New files therefore partition
-        // them, and shards have at least 16 MiB for older, unpartitioned files.
+        // A filter or index larger than a cache shard would be reread at every lookup. So new files partition their
+        // filters and indexes, and each shard gets at least 16 MiB to hold those of older, unpartitioned files.
         var cache = rocksdb_lru_cache_options_create();
         rocksdb_lru_cache_options_set_capacity(cache, (nuint)options.BlockCacheBytes);
         rocksdb_lru_cache_options_set_num_shard_bits(cache, (int)Math.Min(6, long.Log2(options.BlockCacheBytes >> 24)));

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Finds the RocksDB library: the one that comes with the program, else the system's.</summary>
+/// <summary>
+/// Finds and loads the native RocksDB library: the bundled one if present, and otherwise the system's.
+/// </summary>
 public static class RocksLibrary
 {
     /// <summary>The library name in the imports of <see cref="Native"/>.</summary>
@@ -39,7 +41,9 @@ public static class RocksLibrary
         }
     }
 
-    /// <returns>Null if the library has every function that the engine calls.</returns>
+    /// <returns>
+    /// The name of a function in <see cref="Native"/> that the library lacks; null if it has them all.
+    /// </returns>
     internal static string? FunctionMissingFrom(nint library) => typeof(Native).GetMethods()
         .Select(method => method.Name).Where(name => name.StartsWith("rocksdb_", StringComparison.Ordinal))
         .FirstOrDefault(name => !NativeLibrary.TryGetExport(library, name, out _));

@@ -9,7 +9,7 @@ namespace Kvorum.RocksDb;
 /// </remarks>
 public sealed record RocksOptions
 {
-    /// <summary>Bytes of the cache for blocks of files, indexes and filters included. Default 256 MiB.</summary>
+    /// <summary>The size of the block cache in bytes, which also holds indexes and filters. Default 256 MiB.</summary>
     public long BlockCacheBytes { get; init; } = Math.Min(256L << 20, MemoryBytes / 12);
 
     /// <summary>The size of one write buffer (memtable), in bytes. Default 64 MiB.</summary>
@@ -28,17 +28,20 @@ public sealed record RocksOptions
     /// </summary>
     public int FilterBitsPerKey { get; init; } = 10;
 
-    /// <summary>The most files held open. Default 1,000, and at most 1/8 of the process's limit.</summary>
+    /// <summary>
+    /// The maximum number of open files. The default is 1/8 of the process's limit, between 20 and 1,000.
+    /// </summary>
     public int OpenFilesMax { get; init; } = FileDescriptors.EngineShare;
 
-    /// <summary>Threads that write and merge files in the background. Default 2.</summary>
+    /// <summary>The maximum number of background threads for flushes and compactions. Default 2.</summary>
     public int BackgroundThreadsMax { get; init; } = 2;
 
     /// <summary>Whether blocks are compressed (LZ4, and Zstandard when space gets short). Default true.</summary>
     public bool IsCompressed { get; init; } = true;
 
     /// <summary>
-    /// Above this size, the disk space of compacted history is reclaimed at once. By default there is no threshold.
+    /// The size in bytes above which the disk space of compacted history is reclaimed without delay. By default there
+    /// is no such threshold.
     /// </summary>
     public long ReclaimAboveBytes { get; init; } = long.MaxValue;
 

@@ -4,7 +4,7 @@ namespace Kvorum.RocksDb;
 
 /// <summary>
 /// Bulk-loads the sorted keys of one table as SST files of the last level, bypassing memtables and compactions. Open
-/// views see them at once, so the keys must belong to a generation that no view reads.
+/// views see the keys at once, so they must belong to a generation (key prefix) that no view reads.
 /// </summary>
 /// <param name="path">The file that is being written, on the database's file system.</param>
 internal sealed unsafe partial class TableLoader(Database database, string path) : IDisposable
@@ -56,7 +56,8 @@ internal sealed unsafe partial class TableLoader(Database database, string path)
         var options = rocksdb_ingestexternalfileoptions_create();
         rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
 
-        // Hiding the keys from open views would take a sequence number, which RocksDB removes by rewriting the file.
+        // Let open snapshots see the new keys. Hiding them would give the file a sequence number, and RocksDB would
+        // later rewrite the whole file to remove it.
         rocksdb_ingestexternalfileoptions_set_snapshot_consistency(options, 0);
         rocksdb_ingest_external_file(database.Handle, [path], 1, options, &error);
         rocksdb_ingestexternalfileoptions_destroy(options);

@@ -11,8 +11,8 @@ namespace Kvorum.RocksDb;
 internal sealed class FileSwitch(IDisk disk, string path)
 {
     /// <summary>
-    /// The text of the switch's marker. It is stored as a <see cref="CorruptionMarker"/>, so that earlier releases
-    /// refuse to open a mix of old and new files.
+    /// The text of the marker file that commits a switch. The file has the name of the <see cref="CorruptionMarker"/>,
+    /// so that earlier releases refuse to open a mix of old and new files.
     /// </summary>
     private const string MarkerText =
         "its files were being replaced with the leader's. Start the node once with Kvorum 0.5 "
@@ -26,7 +26,8 @@ internal sealed class FileSwitch(IDisk disk, string path)
     public bool IsCommitted => disk.Exists(At(CorruptionMarker.Name)) && HasSwitchMarker();
 
     /// <summary>
-    /// Writes the marker in advance, so that the switch needs no more disk space. The new database must be closed.
+    /// Writes the marker file into the incoming directory, so that committing the switch is only a rename and needs no
+    /// disk space. The received database must be closed.
     /// </summary>
     public void Prepare()
     {
@@ -44,7 +45,8 @@ internal sealed class FileSwitch(IDisk disk, string path)
             return;
         }
 
-        // A killed process may have left its last step unsynced, and a copy of its files may lack an empty directory.
+        // Recreate the incoming directory, which a copied data directory may lack if it was empty. Then sync both
+        // directories, since a killed process may have left its last step unsynced.
         disk.CreateDirectory(Incoming);
         MoveUp([]);
 
