@@ -53,10 +53,14 @@ internal sealed class AuthService(EtcdNode node)
         where TRequest : class, IMessage<TRequest> =>
         GrpcMethod.Unary(Name, name, parser, (request, call) => ChangeAsync(map(request), call));
 
-    /// <summary>The responses of all changes hold only a header, so one message type encodes them all.</summary>
+    /// <summary>
+    /// Proposes a change of users or roles. The responses to all such changes hold only a header, so one message type
+    /// can encode any of them.
+    /// </summary>
     private async ValueTask<V3.AuthEnableResponse> ChangeAsync(AuthChange change, GrpcCall call)
     {
-        // Before an upgrade is finalized there are no users, and only adding one needs the new version.
+        // Until the cluster version supports authentication, no users or roles exist, so the outcome of most changes is
+        // known without proposing them. Only adding a user or role is proposed, and needs the new version.
         var status = node.Status.RequiredVersion >= ClusterVersion.Authentication ? null : change.Action switch
         {
             AuthAction.AddUser or AuthAction.AddRole => (CommandStatus?)null,
@@ -156,7 +160,8 @@ internal sealed class AuthService(EtcdNode node)
 
         if (hashed.Length == 0)
         {
-            // No password matches this. Unlike null, which stands for no_password, a later change replaces it.
+            // Store an empty hash, which no password matches. Unlike null, which means no_password, it lets a password
+            // be set later.
             return Task.FromResult("");
         }
 

@@ -5,8 +5,9 @@ using Kvorum.Server.Grpc;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Ends long-running calls when the node has no leader or is impaired. All calls share one timer, which runs only while
-/// there are any, so an idle call costs no CPU time. The timer also reports compactions. Thread-safe.
+/// Ends long-running calls when the node has no leader or is impaired (for example, by a hung disk). All calls share
+/// one timer, which runs only while there are any, so an idle call uses no CPU time. The timer also notifies the calls
+/// of compactions. Thread-safe.
 /// </summary>
 internal sealed class CallGuards(ServerContext context)
 {
@@ -20,7 +21,10 @@ internal sealed class CallGuards(ServerContext context)
     private long _lastTickWithLeader;
     private long _compactedRevision;
 
-    /// <param name="needsLeader">False for a guard against impairment.</param>
+    /// <summary>Monitors a call until the result is disposed.</summary>
+    /// <param name="needsLeader">
+    /// True to end the call when there is no leader; false to end it when the node is impaired.
+    /// </param>
     /// <param name="onCompacted">Runs under a lock, within an election timeout after a compaction.</param>
     public IDisposable Add(GrpcCall call, bool needsLeader, Action? onCompacted = null)
     {
@@ -30,7 +34,9 @@ internal sealed class CallGuards(ServerContext context)
             var guard = new Guard(this, call, needsLeader, _timer is null ? _ticks : _ticks + 1, onCompacted);
             var period = context.Options.ElectionTimeout;
             _guards.Add(guard);
-            using (ExecutionContext.SuppressFlow()) // The timer outlives this call.
+
+            // Do not capture this call's context, because the timer outlives it.
+            using (ExecutionContext.SuppressFlow())
             {
                 _timer ??= context.Jobs.ClockFor(Job.StreamGuards).CreateTimer(_ => Tick(), null, period, period);
             }

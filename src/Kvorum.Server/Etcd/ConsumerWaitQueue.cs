@@ -4,8 +4,8 @@ using ItemChange = Kvorum.Client.ItemChange;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Decides which idle consumers of a queue to wake: for each item that becomes free, the one that has waited longest. A
-/// woken consumer stops waiting. Not thread-safe.
+/// Decides which idle consumers of a work queue to wake. For each item that becomes available, it wakes the consumer
+/// that has waited longest, and removes that consumer from the waiting list. Not thread-safe.
 /// </summary>
 /// <param name="fromRevision">The first revision whose changes are passed to <see cref="Apply"/>.</param>
 internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
@@ -13,7 +13,10 @@ internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
     /// <summary>The waiting consumers, ordered by the revision at which they began to wait.</summary>
     private readonly SortedDictionary<(long From, long Serial), T> _waiting = [];
 
-    /// <summary>The free items, by marker key. An item is kept only while a waiting consumer has not seen it.</summary>
+    /// <summary>
+    /// The available items, by the key of their reservation. An item is kept only while some waiting consumer has not
+    /// seen it.
+    /// </summary>
     private readonly Dictionary<Bytes, (long Revision, int Woken)> _free = [];
 
     /// <summary>Items that became free before this revision may be missing from <see cref="_free"/>.</summary>
@@ -25,7 +28,10 @@ internal sealed class ConsumerWaitQueue<T>(long fromRevision, Action<T> wake)
 
     public IReadOnlyCollection<T> Waiting => _waiting.Values;
 
-    /// <param name="from">The consumer found nothing that it could take before this revision.</param>
+    /// <summary>Adds a waiting consumer, or wakes it at once if it may have missed an available item.</summary>
+    /// <param name="from">
+    /// The first revision that the consumer has not seen. It found no available item before that.
+    /// </param>
     /// <returns>The consumer's position, to pass to <see cref="Leave"/>.</returns>
     public (long From, long Serial) Join(T consumer, long from)
     {

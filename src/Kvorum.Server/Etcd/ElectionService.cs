@@ -111,7 +111,11 @@ internal sealed class ElectionService(EtcdNode node)
         }
     }
 
-    /// <returns>The leader's key, null without a leader. Its value is not kept while the observer waits.</returns>
+    /// <summary>Reads the current leader, and sends it to the observer if there is one.</summary>
+    /// <returns>
+    /// The leader's key (null if there is no leader) and the revision of the read. The value is not returned, so that
+    /// it is not held in memory while the observer waits.
+    /// </returns>
     private async Task<(byte[]? Key, long Revision)> SendLeaderAsync(
         MessageWriter<V3.LeaderResponse> responses, ByteString name, GrpcCall call)
     {
@@ -157,7 +161,9 @@ internal sealed class ElectionService(EtcdNode node)
         await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Writes the leader's value, or fails if it is no longer the leader.</summary>
+    /// <summary>
+    /// Writes a new value to the election leader's key, or fails if that key no longer holds the leadership.
+    /// </summary>
     private static async Task<long> PutAsync(
         ReadOnlyMemory<byte> key, long createRevision, long lease, ByteString value, GrpcCall call)
     {

@@ -41,15 +41,16 @@ internal sealed class EtcdNode(ServerContext context)
 
     /// <summary>
     /// If a long-running call requires a leader, ends it once none has been known for three election timeouts. A call
-    /// that begins during an election gets that time too, because clients fail over here from a dead leader and treat a
-    /// rejection as final. The caller disposes the result.
+    /// that begins during an election also gets that time instead of failing at once, because clients that fail over
+    /// from a dead leader treat a rejection as final. The caller disposes the result.
     /// </summary>
     public IDisposable? GuardLeaderIfAsked(GrpcCall call) =>
         call.RequiresLeader ? _guards.Add(call, needsLeader: true) : null;
 
     /// <summary>
-    /// Ends a call that waits for changes if this node becomes impaired and would miss them. Clients resume on another
-    /// endpoint after Unavailable, unless its text is "no leader". The caller disposes the result.
+    /// Ends a call that waits for changes if this node becomes impaired (for example, by a hung disk) and would miss
+    /// them. The call fails with Unavailable, after which clients resume on another endpoint; they would not after a
+    /// "no leader" error. The caller disposes the result.
     /// </summary>
     /// <exception cref="NodeImpairedException">The node is already impaired.</exception>
     public IDisposable GuardAgainstImpairment(GrpcCall call, Action? onCompacted = null) =>

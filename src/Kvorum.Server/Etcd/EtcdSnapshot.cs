@@ -44,7 +44,7 @@ public sealed record EtcdSnapshot(
 }
 
 /// <summary>A member of a snapshot's source cluster.</summary>
-/// <param name="Name">Empty where the file has only its id.</param>
+/// <param name="Name">The member's name; empty if the snapshot has only its id.</param>
 public sealed record EtcdSnapshotMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 

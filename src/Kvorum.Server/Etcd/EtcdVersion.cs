@@ -7,10 +7,12 @@ internal static class EtcdVersion
 {
     public const string Minor = "3.5";
 
-    /// <summary>The oldest external etcd that kubeadm accepts.</summary>
+    /// <summary>
+    /// The reported server version. It is the oldest version that kubeadm accepts for an external etcd.
+    /// </summary>
     public const string Server = $"{Minor}.24";
 
-    /// <summary>The cluster version, and that of the database in a snapshot.</summary>
+    /// <summary>The version reported for the cluster, and for the database in a snapshot.</summary>
     public const string Storage = $"{Minor}.0";
 
     private const string Body = $$"""{"etcdserver":"{{Server}}","etcdcluster":"{{Storage}}","storage":"{{Storage}}"}""";

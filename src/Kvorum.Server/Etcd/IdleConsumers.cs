@@ -11,12 +11,15 @@ using QueueKeys = Kvorum.Client.QueueKeys;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Watches each queue once for all its idle consumers on this node, so that they do not all receive every item and race
-/// for it (<see cref="KvorumMetadata.IdleConsumer"/>). Thread-safe.
+/// Shares one watch on a work queue among all its idle consumers on this node, and wakes them one at a time. With a
+/// watch each, all would receive every item and race for it (<see cref="KvorumMetadata.IdleConsumer"/>). Thread-safe.
 /// </summary>
 internal sealed class IdleConsumers(ServerContext context)
 {
-    /// <summary>A queue with a longer name gets an ordinary watch, whose keys the memory budget counts.</summary>
+    /// <summary>
+    /// The longest queue name for a shared watch, whose keys are not charged to the memory budget. A queue with a
+    /// longer name gets an ordinary watch, whose keys are.
+    /// </summary>
     public const int NameBytesMax = 512;
 
     /// <summary>The interval between calls of <see cref="ConsumerWaitQueue{T}.WakeMore"/>.</summary>
@@ -27,7 +30,9 @@ internal sealed class IdleConsumers(ServerContext context)
     /// </summary>
     private readonly ConcurrentDictionary<(string? User, Bytes Items), SharedWatch> _watches = new();
 
-    /// <returns>The queue for which this watch waits; null for an ordinary watch.</returns>
+    /// <summary>
+    /// Returns the queue that an idle consumer's watch request refers to; null for an ordinary watch.
+    /// </summary>
     public static QueueKeys? QueueOf(GrpcCall call, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
     {
         var nameBytes = key.Length - "/items/".Length;
@@ -40,7 +45,11 @@ internal sealed class IdleConsumers(ServerContext context)
         return keys.Watched.From == new Bytes(key) && keys.Watched.End == new Bytes(end) ? keys : null;
     }
 
-    /// <param name="work">Receives the consumer when it is its turn, or is completed with a failure.</param>
+    /// <summary>Adds a consumer to the queue's shared watch, and creates that watch if necessary.</summary>
+    /// <param name="work">
+    /// The stream's work channel. The consumer is written to it when it is woken; if the watch fails, the channel is
+    /// completed with the error.
+    /// </param>
     /// <returns>An action that ends the wait. It must be called even if the consumer was woken.</returns>
     public Action Join(GrpcCall call, QueueKeys keys, StreamWatcher consumer, ChannelWriter<object> work)
     {
@@ -73,7 +82,7 @@ internal sealed class IdleConsumers(ServerContext context)
         private ITimer? _timer;
         private bool _isClosed;
 
-        /// <returns>Null if the watch has ended.</returns>
+        /// <returns>An action that ends the consumer's wait; null if this shared watch is already closed.</returns>
         public Action? TryJoin(GrpcCall call, Consumer consumer, long from)
         {
             lock (_lock)

@@ -48,7 +48,8 @@ internal sealed class KvService(EtcdNode node)
     {
         var txn = EtcdMapping.ToTxn(request, call.Limits.TxnOperations);
 
-        // Within a session even a read-only transaction is proposed, so that a retry gets the same response.
+        // A request with a deduplication session goes through the log even if it is read-only, so that a retry gets the
+        // same response.
         var result = txn.IsReadOnly && SessionOf(call) is null
             ? await ReadAsync(txn, request, call).ConfigureAwait(false)
             : await ProposeAsync(txn, request.CalculateSize(), call).ConfigureAwait(false);
@@ -83,7 +84,7 @@ internal sealed class KvService(EtcdNode node)
             : result;
     }
 
-    /// <returns>0 if the call asks for no time to live.</returns>
+    /// <summary>Parses the key's time to live from the call's metadata; returns 0 if none is given.</summary>
     private static long TtlSecondsOf(GrpcCall call) => call.Metadata(KvorumMetadata.Ttl) is not { } text ? 0
         : !long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds) || seconds == 0
         ? throw new GrpcException(
@@ -101,8 +102,8 @@ internal sealed class KvService(EtcdNode node)
     }
 
     /// <summary>
-    /// A request with metadata kvorum-session (32 hexadecimal digits) and kvorum-sequence (1, 2, …) takes effect once,
-    /// however often it is sent.
+    /// Parses the deduplication metadata; null if there is none. A request with kvorum-session (32 hexadecimal digits)
+    /// and kvorum-sequence (1, 2, …) takes effect once, however often it is sent.
     /// </summary>
     private static SessionStamp? SessionOf(GrpcCall call)
     {

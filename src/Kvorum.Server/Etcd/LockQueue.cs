@@ -17,8 +17,9 @@ internal static class LockQueue
 
     /// <summary>Puts the caller's key into the queue. A key that is there already keeps its position.</summary>
     /// <remarks>
-    /// Such a key is written again, so that the clean-up of an abandoned call, which may be delayed on another node,
-    /// cannot delete it under the retry that now holds the lock.
+    /// An existing key is still written again, which changes its mod revision. An earlier, abandoned call may have a
+    /// delayed clean-up pending on another node, and the new revision keeps that from deleting the key after this retry
+    /// has acquired the lock.
     /// </remarks>
     public static async Task<KeyValue> EnterAsync(
         ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, GrpcCall call)
@@ -35,7 +36,8 @@ internal static class LockQueue
         var result = await call.ProposeAsync(new Txn([], [put, read], [])).ConfigureAwait(false);
         EtcdErrors.Check(result.Status);
         var done = (TxnResult)result.Detail!; // Not null: a successful transaction has a result.
-        call.Memory.Overdraw(call.Memory.Response.Bytes); // The row stays in memory for the whole wait.
+        // Keep the row charged to the memory budget, because it is held for the whole wait.
+        call.Memory.Overdraw(call.Memory.Response.Bytes);
         call.Memory.ReleaseResponse();
         return ((RangeResult)done.Results[^1]).Rows[0];
     }
@@ -107,8 +109,8 @@ internal static class LockQueue
     }
 
     /// <summary>
-    /// Deletes the caller's key unless it was written again since. If an earlier call created the key and it is first
-    /// in the queue, it also stays, because that call may hold the lock.
+    /// Deletes the caller's key, unless another call has written it since. The key is also kept if an earlier call
+    /// created it and it is first in the queue, because that call may hold the lock.
     /// </summary>
     private static async Task LeaveAsync(ReadOnlyMemory<byte> name, KeyValue ownRow, GrpcCall call)
     {

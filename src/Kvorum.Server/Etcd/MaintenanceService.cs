@@ -26,7 +26,8 @@ internal sealed class MaintenanceService(EtcdNode node, Func<SelfReport> health)
 
     private ValueTask<V3.StatusResponse> Status(V3.StatusRequest request, GrpcCall call)
     {
-        // Read the health report first, so that an alarm raised between the two reads is reported in etcd's wording.
+        // Get the health report before the status. An alarm raised in between then shows up in the status, and is
+        // reported in etcd's wording instead of the health report's.
         var report = health();
         var status = node.Status;
         var response = new V3.StatusResponse

@@ -27,7 +27,8 @@ internal static class RangeEncoding
     public static int SizeOf(in Row row, int valueLength) => FieldSize(ContentSize(row, valueLength));
 
     /// <summary>
-    /// Writes a row. A large value and the field after it are returned instead, to be sent in slices.
+    /// Writes a row. If its value is large, the value and the lease field after it are not written but returned, so
+    /// that the caller can send them in slices. Otherwise returns null.
     /// </summary>
     public static byte[]? Write(IBufferWriter<byte> output, in Row row, int valueLength)
     {
@@ -57,7 +58,7 @@ internal static class RangeEncoding
     }
 
     /// <summary>Writes a tag and a varint, or nothing for zero.</summary>
-    /// <returns>The bytes after them.</returns>
+    /// <returns>The rest of the span, after the written bytes.</returns>
     public static Span<byte> Write(Span<byte> bytes, byte tag, long number)
     {
         if (number == 0)

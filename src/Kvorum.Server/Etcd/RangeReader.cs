@@ -3,8 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// Reads a range step by step at one revision. It keeps its first view for a few seconds, so that a compaction does not
-/// disturb a prompt client. After that each step opens a view of its own, so that a slow client holds no history.
+/// Reads a range in steps, all at one revision. It keeps its first view (snapshot) of the engine for a few seconds, so
+/// that a compaction cannot fail the read of a fast client. After that, each step opens its own view, so that a slow
+/// client cannot keep old history from being freed.
 /// </summary>
 internal sealed class RangeReader : IDisposable
 {

@@ -29,21 +29,22 @@ internal sealed class RangeSender(
     private const long MessageBytesMax = int.MaxValue - 1_024;
 
     /// <summary>
-    /// The page size of a scan. A client with 256 MiB can hold several pages, both encoded and decoded.
+    /// The maximum size of one page of a paginated scan. It lets a client with 256 MiB of memory hold several pages,
+    /// both encoded and decoded.
     /// </summary>
     private const long ScanPageBytesMax = 16 << 20;
 
     /// <summary>
-    /// The size limit of a page's rows. It leaves space for the other fields, because clients round their buffer up to
-    /// a power of two.
+    /// The size limit of a page's rows. It leaves space for the other fields, so that the message stays within a power
+    /// of two, to which clients round up their buffer.
     /// </summary>
     private const long PageBytesMax = RangeQuery.AnswerBytesMax - 1_024;
 
     private const byte RangeResponseTag = 0x0A;
 
     /// <summary>
-    /// The page size for old clients. As in release 0.2 it scales with the node's memory, so that small clients of
-    /// small nodes still get small pages.
+    /// The page size for clients of releases up to 0.3. As in release 0.2, it scales with the node's memory, so that
+    /// clients with little memory still get small pages from a small node.
     /// </summary>
     private static readonly long OldClientPageBytesMax =
         Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12, ScanPageBytesMax, PageBytesMax);
@@ -54,8 +55,8 @@ internal sealed class RangeSender(
     /// </summary>
     public async Task SendWholeAsync(V3.ResponseHeader header)
     {
-        // etcd's clients get every row they ask for. Kvorum's clients limit the message size, and continue after a
-        // short page.
+        // etcd's clients get every row that they ask for. Kvorum's clients, which send the hints metadata, limit the
+        // message size and know how to continue after a short page.
         var size = call.Metadata(KvorumMetadata.Hints) is { } hints
             ? new Size(query.KeysOnly, PageBytesOf(hints), RangeQuery.LimitMax, RangeQuery.AnswerBytesMax)
             : new Size(query.KeysOnly, MessageBytesMax);
@@ -79,8 +80,8 @@ internal sealed class RangeSender(
             reader.LimitHold();
             await call.Caller.RequireAsync(AccessRequirement.Read(query.Key, query.RangeEnd)).ConfigureAwait(false);
 
-            // Each chunk is written in one step, so a slow client blocks us between messages, where an error status can
-            // still be sent.
+            // Keep each chunk small enough to be written in one step. A slow client then blocks the sender between
+            // messages, where an error status can still be sent.
             var size = new Size(query.KeysOnly, StepBytes, ChunkRowsMax) { EndsAtLargeValue = true };
             (var end, size) = await MeasureAsync(cursor, size).ConfigureAwait(false);
             await SendAsync(cursor, size, end.IsDone ? SummaryOf(end, header) : new(), isChunk: true)
@@ -89,7 +90,11 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <param name="hints">"1" from the clients up to 0.3, which do not mark a scan's first page.</param>
+    /// <summary>Chooses the size limit of a response to one of Kvorum's clients.</summary>
+    /// <param name="hints">
+    /// The client's hints metadata. Clients up to 0.3 send "1"; they do not mark a scan's first page, so it is
+    /// recognized by its limit of 1,000.
+    /// </param>
     private long PageBytesOf(string hints) => (hints, query) switch
     {
         (_, { SkipsCount: true }) or ("1", { Limit: 1_000 }) => ScanPageBytesMax,
@@ -133,7 +138,7 @@ internal sealed class RangeSender(
         }
         catch when (!call.IsJson || http.Response.HasStarted)
         {
-            call.Abort(); // No status can follow half a message.
+            call.Abort(); // Abort the call, because an error status cannot follow a partly written message.
             throw;
         }
     }
@@ -242,7 +247,7 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Writes further bytes, flushes, and waits while the client does not read.</summary>
+    /// <summary>Writes the given bytes, if any, and flushes. Waits while the client is not reading.</summary>
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> bytes, int unflushed, TransferDeadline? deadline)
     {
         reader.LimitHold();
@@ -256,7 +261,7 @@ internal sealed class RangeSender(
         }
     }
 
-    /// <summary>Measures the rows that fit in one message; the first always does.</summary>
+    /// <summary>Counts and measures the rows that fit in one message. The first row is always included.</summary>
     private struct Size(bool isKeysOnly, long bytesMax, long rowsMax = long.MaxValue, long dataBytesMax = long.MaxValue)
         : IRowVisitor
     {

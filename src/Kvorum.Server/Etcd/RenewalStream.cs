@@ -6,9 +6,9 @@ using V3 = Kvorum.Protocol.Etcd;
 namespace Kvorum.Server.Etcd;
 
 /// <summary>
-/// One LeaseKeepAlive stream. etcd's clients renew all their leases on one, so the requests that arrive while a batch
-/// commits form the next batch. Responses keep the order of the requests. A client that does not read holds one batch
-/// of responses.
+/// One LeaseKeepAlive stream. etcd's clients renew all their leases on a single stream, so renewals are batched: the
+/// requests that arrive while one batch commits form the next. Responses keep the order of the requests. If the client
+/// stops reading, at most one batch of responses is buffered.
 /// </summary>
 internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAliveResponse> responses, GrpcCall call)
 {
@@ -100,7 +100,8 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         var proposed = new Dictionary<long, Task<CommandResult>>();
         foreach (var id in _batch)
         {
-            // The whole batch arrived before this proposal, so one entry serves every request for a lease.
+            // Propose each lease only once. All requests of the batch arrived before this proposal, so one log entry
+            // satisfies them all.
             var proposal = proposed.GetValueOrDefault(id) ?? call.ProposeAsync(new LeaseRenew(id));
             proposed[id] = proposal;
             renewals.Add(proposal);
@@ -115,7 +116,8 @@ internal sealed class RenewalStream(EtcdNode node, MessageWriter<V3.LeaseKeepAli
         {
             var result = await renewal.ConfigureAwait(false);
 
-            // A TTL of 0 tells the client that the lease is gone, so no other refusal may look like it.
+            // Only a missing lease is reported with a TTL of 0, which clients read as "lease expired". Any other
+            // failure must throw.
             EtcdErrors.Check(result.Status is CommandStatus.LeaseNotFound ? CommandStatus.Ok : result.Status);
             responses.Add(new V3.LeaseKeepAliveResponse
             {

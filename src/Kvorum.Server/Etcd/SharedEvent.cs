@@ -7,7 +7,10 @@ namespace Kvorum.Server.Etcd;
 /// <summary>A watch event, encoded once for all its watchers. Immutable.</summary>
 internal sealed class SharedEvent
 {
-    /// <summary>A larger event is not copied: its values go from the rows straight to the web server.</summary>
+    /// <summary>
+    /// The largest event whose encoding is cached. A larger one is written directly from its rows to the response, to
+    /// avoid a copy.
+    /// </summary>
     public const int EncodedBytesMax = ServerLimits.SliceBytes;
 
     /// <summary>The overhead of this object and its entry in <see cref="SharedEvents"/>.</summary>
@@ -27,13 +30,13 @@ internal sealed class SharedEvent
 
     public KeyValue? Previous { get; }
 
-    /// <summary>The memory of <see cref="Previous"/>.</summary>
+    /// <summary>The memory that <see cref="Previous"/> occupies, in bytes.</summary>
     public int PreviousBytes { get; }
 
     /// <summary>The size of <see cref="ToMessage"/> in protobuf.</summary>
     public int MessageBytes { get; }
 
-    /// <summary>The event as a field of a watch response; null if it is large.</summary>
+    /// <summary>The event encoded as a protobuf field of a watch response; null if it is too large to cache.</summary>
     public byte[]? Encoded { get; }
 
     /// <summary>The total memory that this event keeps alive.</summary>

@@ -11,7 +11,7 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public long Id { get; } = id;
 
-    /// <summary>The id as a field of a watch response.</summary>
+    /// <summary>The watch id, already encoded as a protobuf field of a watch response.</summary>
     public byte[] IdField { get; } = new V3.WatchResponse { WatchId = id }.ToByteArray();
 
     public Watcher Watcher { get; set; } = watcher;
@@ -30,11 +30,13 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
 
     public long ReportedAt { get; set; }
 
-    /// <summary>The revision after which its client would resume.</summary>
+    /// <summary>The last revision reported to the client, which would resume after it if it reconnected.</summary>
     public long ReportedRevision { get; set; } =
         create.StartRevision > 0 ? create.StartRevision - 1 : watcher.MadeAtRevision;
 
-    /// <summary>Stops waiting in <see cref="IdleConsumers"/>; null for an ordinary watcher.</summary>
+    /// <summary>
+    /// For a work queue's consumer, ends its wait in <see cref="IdleConsumers"/>; null for an ordinary watcher.
+    /// </summary>
     public Action? StopWaiting { get; set; }
 
     /// <param name="isSilent">Whether to filter out all events.</param>
@@ -52,9 +54,9 @@ internal sealed class StreamWatcher(long id, Watcher watcher, V3.WatchCreateRequ
     }
 
     /// <summary>
-    /// Whether this revision is too early to report as progress: clients resume after the last reported revision, and
-    /// would get events from before their start. Unlike etcd, we do report the revision just before the start, which is
-    /// harmless and which live collections wait for.
+    /// Whether a revision is too far before the watcher's start to be reported as progress. Clients resume after the
+    /// last reported revision, and would then get events from before their start. Unlike in etcd, the revision just
+    /// before the start may be reported: that is harmless, and the client's live collections wait for it.
     /// </summary>
     public bool StartsAfter(long revision) => _startRevision > revision + 1;
 }

@@ -62,8 +62,8 @@ internal sealed class WatchStream : IDisposable
     private bool _isBetweenTurns;
 
     /// <summary>
-    /// The lowest revision that the stream's progress may report. Clients apply it to every watcher, so it must not be
-    /// below a revision that any watcher has received.
+    /// The lowest revision that a stream-wide progress response may report. Clients apply that response to every
+    /// watcher, so it must not be below a revision that any watcher has already received.
     /// </summary>
     private long _reportedRevision;
 
@@ -96,7 +96,8 @@ internal sealed class WatchStream : IDisposable
         }
         catch (OperationCanceledException) when (_isBetweenTurns && _node.Context.Lifetime.IsDraining)
         {
-            // Report progress before shutdown, because other nodes may compact before the client reconnects.
+            // Report progress before shutdown, so that the client resumes from a recent revision. Other nodes may
+            // compact older ones before it reconnects.
             using var timeout = new CancellationTokenSource(ServerLimits.DrainTimeout, _node.Context.Time);
             NotifyProgress(_node.Revision);
             await FlushAsync(timeout.Token).ConfigureAwait(false);
@@ -131,8 +132,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Queues the client's requests. The stream stays open when they end, because the client still wants its events.
-    /// (JSON gateway clients close their side at once.)
+    /// Queues the client's requests. The stream stays open after the client has closed its sending side, because it
+    /// still wants its events. JSON gateway clients close that side at once.
     /// </summary>
     private async Task ReadAsync(MessageReader<V3.WatchRequest> requests, CancellationToken cancel)
     {
@@ -140,7 +141,8 @@ internal sealed class WatchStream : IDisposable
         {
             while (await QueueRequestAsync(requests, cancel).ConfigureAwait(false) is { } bytes)
             {
-                // The next read releases this request's memory, so after a large request, wait for an empty queue.
+                // The next read releases this request's memory reservation. After a large request, therefore, wait
+                // until the queue is empty before reading on.
                 var slots = bytes > WatchStreamLimits.QueuedRequestBytesMax ? WatchStreamLimits.QueuedRequestsMax : 1;
                 using var deadline = _call.Memory.BeginReceiving();
                 for (var i = 0; i < slots; i++)
@@ -211,7 +213,7 @@ internal sealed class WatchStream : IDisposable
             case Watcher { Owner: StreamWatcher current } replaced when current.Watcher != replaced:
                 break;
             case Watcher watcher:
-                var owner = (StreamWatcher)watcher.Owner!; // Set before the watcher is queued.
+                var owner = (StreamWatcher)watcher.Owner!; // Not null: the owner is set before the watcher is queued.
                 await SendEventsAsync(owner, cancel).ConfigureAwait(false);
                 break;
             case StreamWatcher consumer when _watchers.GetValueOrDefault(consumer.Id) == consumer:
@@ -327,8 +329,9 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(await turn.ConfigureAwait(false));
         }
 
-        // The token may come from another node that had no quorum. Go's client needs a stream error to log in again;
-        // other clients do so when the watcher is cancelled.
+        // Reject the watcher. If the token was issued by another node without a quorum, it is valid only there, and the
+        // client must log in again. etcd's Go client does that only after a stream error; other clients do it when the
+        // watcher is cancelled.
         _call.CountRefusal(failure: null);
         var refused = _call.Caller.Refuse(refusal, need);
         return refusal is Refusal.InvalidToken && _call.Caller.HasLocalToken && _call.IsGoClient
@@ -365,7 +368,8 @@ internal sealed class WatchStream : IDisposable
             return ReasonOf(excess);
         }
 
-        // Clients retry only whole streams, so fail the stream, unless that would end working watchers.
+        // Out of memory. Clients retry a failed stream but not a rejected watcher, so fail a gRPC stream if it has no
+        // other watchers.
         _call.RemoveWatcher();
         var overload = _call.Memory.Budget.Refuse(MemoryUse.Streams);
         if (_watchers.Count == 0 && !_call.IsJson)
@@ -436,7 +440,7 @@ internal sealed class WatchStream : IDisposable
 
         if (!_call.Caller.IsAuthKnown)
         {
-            // The stream was opened before this node first saw a leader.
+            // The stream was opened before this node first saw a leader. Wait until it knows the current permissions.
             await _call.Caller.LearnRulesAsync().ConfigureAwait(false);
         }
 
@@ -452,8 +456,11 @@ internal sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Adds a watcher's next events to the responses, if the budget has room for them.</summary>
-    /// <returns>Zero, or the bytes to reserve before the next try; the events are not held meanwhile.</returns>
+    /// <summary>Adds a watcher's next events to the responses, if memory can be reserved for them.</summary>
+    /// <returns>
+    /// Zero, or the bytes that the caller must reserve before trying again. The events are not held in the meantime;
+    /// the next attempt reads them again.
+    /// </returns>
     private long TakeEvents(StreamWatcher watcher)
     {
         var events = _taken ??= [];
@@ -473,7 +480,8 @@ internal sealed class WatchStream : IDisposable
         var (count, bytes) = _responses.Prepare(watcher, events);
         if (bytes > _call.Memory.Budget.ReservationBytesMax)
         {
-            // As after a compaction, clients read the keys again and watch from there.
+            // These events can never fit into the memory budget. End the watcher as if they were compacted, so that the
+            // client reads the keys again and watches from there.
             End(watcher, events[^1].Revision + 1, RevisionTooLarge);
             return 0;
         }
@@ -501,7 +509,10 @@ internal sealed class WatchStream : IDisposable
         return 0;
     }
 
-    /// <summary>Replaces the node's watcher by one that delivers the events from a revision on once more.</summary>
+    /// <summary>
+    /// Replaces the underlying watcher with a new one that starts at the given revision, so that unsent events are
+    /// delivered again.
+    /// </summary>
     private void Rewind(StreamWatcher watcher, long revision)
     {
         using var replaced = watcher.Watcher;
@@ -511,8 +522,8 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Queues a permission check if the rules changed or the caller's login became invalid. Other users' logins also
-    /// change the state, frequently, and must not wake the stream.
+    /// Queues a permission check if users or roles changed, or the caller's login became invalid. The auth state also
+    /// changes at every login of another user, which is frequent and must not wake the stream.
     /// </summary>
     private void OnAuthChanged()
     {
@@ -542,7 +553,8 @@ internal sealed class WatchStream : IDisposable
             : throw EtcdErrors.LogInAndResume(refused));
         if (_call.IsJson && _watchers.Count == 0)
         {
-            _work.Writer.TryComplete(); // Patroni ignores cancellations.
+            // End the stream too, because Patroni, a JSON gateway client, ignores cancelled watchers.
+            _work.Writer.TryComplete();
         }
 
         return true;

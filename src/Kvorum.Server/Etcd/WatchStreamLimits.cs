@@ -13,7 +13,8 @@ internal static class WatchStreamLimits
     public const int QueuedRequestBytesMax = 256;
 
     /// <summary>
-    /// Once the previous values in a response exceed this size, it ends at the next revision boundary.
+    /// Once the previous values (prev_kv) in a response exceed this size, the response ends at the next revision
+    /// boundary.
     /// </summary>
     public const int PreviousBytesMax = 2 << 20;
 
@@ -29,12 +30,16 @@ internal static class WatchStreamLimits
     /// <summary>The maximum number of work items handled between flushes.</summary>
     public const int WorkPerTurnMax = 1_024;
 
-    /// <summary>A turn that sends events to this many watchers is followed by <see cref="FanOutPause"/>.</summary>
+    /// <summary>
+    /// After a batch of work that sends events to at least this many watchers, the stream waits for
+    /// <see cref="FanOutPause"/>.
+    /// </summary>
     public const int FanOutWatchersMin = 32;
 
     /// <summary>
-    /// A pause after sending to many watchers, which batches the next revisions into one response per watcher. A
-    /// response costs both sides far more than an extra event. On an idle stream, an event is sent at once.
+    /// A pause after sending to many watchers, so that the next revisions are batched into one response per watcher.
+    /// For both server and client, an extra response is far more expensive than an extra event in a response. On an
+    /// idle stream, an event is sent at once.
     /// </summary>
     public static readonly TimeSpan FanOutPause = TimeSpan.FromMilliseconds(5);
 

@@ -13,14 +13,19 @@ namespace Kvorum.Server.Etcd;
 internal sealed class WatchWriter(
     EtcdNode node, SharedEvents shared, MessageWriter<V3.WatchResponse> responses, GrpcCall call)
 {
-    /// <summary>The reservation grows in steps, so that most events touch no shared counter.</summary>
+    /// <summary>
+    /// The memory reservation grows by this much at a time, so that most events need not update the shared budget.
+    /// </summary>
     private const int ReservationStepBytes = 16 * 1024;
 
     private static readonly byte[] FragmentField = new V3.WatchResponse { Fragment = true }.ToByteArray();
 
     private Func<ReadOnlyMemory<byte>, long, KeyValue?>? _readBefore;
 
-    /// <summary>The header of the last response since the flush; the watchers of one turn mostly share it.</summary>
+    /// <summary>
+    /// The encoded header of the latest response, cached until the next flush. Watchers that are served together
+    /// usually need the same one.
+    /// </summary>
     private (long Revision, byte[]? Field) _header;
 
     private List<SharedEvent>? _batch;
@@ -32,9 +37,12 @@ internal sealed class WatchWriter(
     public void Add(V3.WatchResponse response) => responses.Add(response);
 
     /// <summary>
-    /// Reserves memory for the first events, in whole revisions. <see cref="AddPrepared"/> then sends them.
+    /// Selects a prefix of the events, without splitting a revision, and reserves memory for it.
+    /// <see cref="AddPrepared"/> then sends those events.
     /// </summary>
-    /// <returns>The number of events and their cost; no events if that could not be reserved.</returns>
+    /// <returns>
+    /// The number of events and the bytes that they need. The number is 0 if the bytes could not be reserved.
+    /// </returns>
     public (int Count, long Bytes) Prepare(StreamWatcher watcher, List<KeyEvent> events)
     {
         var batch = _batch ??= [];
@@ -141,7 +149,9 @@ internal sealed class WatchWriter(
         responses.Add(response);
     }
 
-    /// <returns>Null if an event is too large to have an encoding.</returns>
+    /// <summary>
+    /// Collects the already encoded fields of a response; null if an event is too large to have a cached encoding.
+    /// </summary>
     private ReadOnlyMemory<byte>[]? Encode(StreamWatcher watcher, ReadOnlySpan<SharedEvent> events, bool isFragment)
     {
         if (_header.Field is null || _header.Revision != watcher.Revision)

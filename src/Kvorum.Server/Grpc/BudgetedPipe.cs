@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>A pipe whose outgoing messages count in the memory budget until the client has read them.</summary>
+/// <summary>
+/// A message pipe whose outgoing messages are charged to the memory budget until the client has read them.
+/// </summary>
 /// <param name="copies">The memory that a message needs while it is sent, as a multiple of its size.</param>
 internal abstract class BudgetedPipe(GrpcCall call, int copies) : MessagePipe
 {

@@ -17,8 +17,11 @@ internal sealed class EncodedFrames(List<OutgoingMessage> messages)
 
     private int _offset;
 
-    /// <summary>Writes the encoded messages from an index on, and stops after a slice, even within a message.</summary>
-    /// <param name="index">Moves past each message that is complete.</param>
+    /// <summary>
+    /// Writes consecutive pre-encoded messages until about <c>ServerLimits.SliceBytes</c> are written. It may stop in
+    /// the middle of a message; the next call continues there.
+    /// </summary>
+    /// <param name="index">The first message to write. It is advanced past each completely written message.</param>
     /// <returns>The bytes written.</returns>
     public int WriteSlice(IBufferWriter<byte> output, ref int index)
     {

@@ -72,8 +72,8 @@ internal static class EtcdErrors
     }
 
     /// <summary>
-    /// The error for a watch whose credentials became invalid. It fails the stream, so clients log in and resume; they
-    /// treat a cancelled watcher as final.
+    /// The error for a watch whose credentials became invalid. It fails the whole stream with Unavailable, so that
+    /// clients log in again and resume. They would treat a cancelled watcher as final.
     /// </summary>
     public static GrpcException LogInAndResume(CallerRefusedException refused) =>
         new(GrpcStatusCode.Unavailable, StatusOf(refused).Detail);
@@ -93,8 +93,9 @@ internal static class EtcdErrors
     /// Maps a failure to a gRPC status, taking into account how etcd's clients react to it for this method.
     /// </summary>
     /// <remarks>
-    /// The Go client resumes a watch after Unavailable unless the text is exactly <see cref="NoLeaderText"/>, which
-    /// also ends the renewals of callers who require a leader (client/v3: watch.go, lease.go).
+    /// The Go client resumes a watch after Unavailable, unless the text is exactly <see cref="NoLeaderText"/>. That
+    /// text also ends the lease keep-alives of callers that require a leader (client/v3: watch.go, lease.go). So a
+    /// different text is used where the client should resume.
     /// </remarks>
     public static (GrpcStatusCode Code, string Detail) StatusOf(
         Exception failure, Grpc.GrpcMethod method, Grpc.GrpcCall? call) => (call?.EndReason ?? failure) switch
@@ -136,7 +137,9 @@ internal static class EtcdErrors
         _ => (GrpcStatusCode.Internal, "Unexpected failure; see the node's log."),
     };
 
-    /// <summary>The whole text of a Go gRPC error, which clients match in a watch's cancel reason.</summary>
+    /// <summary>
+    /// Formats a refusal like a Go gRPC error, because clients match that exact text in a watch's cancel reason.
+    /// </summary>
     public static string CancelReasonOf(CallerRefusedException refused)
     {
         var (code, detail) = StatusOf(refused);
@@ -148,8 +151,8 @@ internal static class EtcdErrors
         : call.HasLeader && method.Use is MemoryUse.Renewals;
 
     /// <summary>
-    /// The error text for an exceeded quota; released clients match its start. Only a rate limit is transient, so only
-    /// it adds etcd's "too many requests".
+    /// The error text for an exceeded quota. Released clients match its beginning, so that must not change. Only a rate
+    /// limit is transient, so only then is etcd's "too many requests" appended.
     /// </summary>
     private static string TextOf(QuotaExcess excess) =>
         $"kvorum: quota exceeded: {excess}"
@@ -159,7 +162,7 @@ internal static class EtcdErrors
     {
         Refusal.NoCredentials => Of(CommandStatus.UserEmpty),
 
-        // Released clients recognize a refusal by etcd's text at the end.
+        // The message must end with etcd's text, by which released clients recognize the refusal.
         Refusal.AuthRequired => Invalid($"kvorum: {KvorumMetadata.AuthRequired} {Of(CommandStatus.UserEmpty).Detail}"),
         Refusal.InvalidToken => new(GrpcStatusCode.Unauthenticated, "etcdserver: invalid auth token"),
         Refusal.WrongPassword => Invalid("etcdserver: authentication failed, invalid user ID or password"),

@@ -13,7 +13,10 @@ internal static class FieldCount
     /// <summary>The parser's own recursion limit.</summary>
     private const int DepthMax = 100;
 
-    /// <summary>Malformed input gives the count up to the error, which the parser reports.</summary>
+    /// <summary>
+    /// Counts a message's fields, including nested ones. It does not reject malformed input; the parser does that
+    /// afterwards.
+    /// </summary>
     public static long Of(ReadOnlySequence<byte> message, MessageDescriptor type, int depth = 0)
     {
         var reader = new SequenceReader<byte>(message);

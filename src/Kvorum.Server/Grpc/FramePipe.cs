@@ -16,14 +16,14 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
     public override ValueTask<TRequest?> ReadAsync<TRequest>(MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class => ReadAsync(parser, isOnly: false, cancel);
 
-    // A token would add cost, and the read ends anyway if the client disconnects. With isOnly, the result is never
-    // null.
+    // No cancellation token is passed, because it would add overhead and the read ends anyway if the client
+    // disconnects. With isOnly, the result is never null.
     public override ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser) =>
         ReadAsync(parser, isOnly: true, CancellationToken.None)!;
 
     /// <summary>
-    /// Sends a unary response. It is flushed together with the trailers, unless it is large or many responses are
-    /// unread.
+    /// Sends a unary response. It is buffered and flushed together with the trailers, unless it is large or clients
+    /// have left too many responses unread.
     /// </summary>
     public override ValueTask SendOnlyAsync(IMessage message, GrpcCall call)
     {
@@ -35,7 +35,7 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
 
         if (bytes > MemoryCosts.IncludedBytes)
         {
-            // Request a single block, which the pool counts as a response.
+            // Request one buffer for the whole frame, so that the memory pool accounts for it as a response.
             _output.GetSpan(GrpcFraming.HeaderBytes + bytes);
         }
 
@@ -74,14 +74,16 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
         catch (OperationCanceledException)
         {
-            Call.Abort(); // No status can follow half a frame.
+            Call.Abort(); // Abort the call, because an error status cannot follow a partly written frame.
             throw;
         }
 
         RequireReader(await _output.FlushAsync(cancel).ConfigureAwait(false));
     }
 
-    /// <param name="isOnly">Reads on to the end of the stream, which must hold exactly one message.</param>
+    /// <param name="isOnly">
+    /// Whether to read on to the end of the stream, which must then hold exactly one message.
+    /// </param>
     private async ValueTask<TRequest?> ReadAsync<TRequest>(
         MessageParser<TRequest> parser, bool isOnly, CancellationToken cancel)
         where TRequest : class, IMessage<TRequest>
@@ -131,8 +133,8 @@ internal sealed class FramePipe(HttpContext http, GrpcCall call) : BudgetedPipe(
         }
         catch (IOException gone) when (gone is not BadHttpRequestException)
         {
-            // The read fails before RequestAborted fires, so the disconnection would otherwise be logged as a server
-            // error.
+            // Report the disconnection as a cancellation. The read fails before RequestAborted fires, so it would
+            // otherwise be logged as a server error.
             throw new OperationCanceledException("The client disconnected.", gone);
         }
         finally

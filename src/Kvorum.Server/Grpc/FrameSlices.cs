@@ -58,7 +58,8 @@ internal static class FrameSlices
 
     private static int[] WriteWhole(IBufferWriter<byte> output, IMessage message, int size)
     {
-        // The library advances the writer before it asks for a buffer, which Kestrel forbids after a flush.
+        // Request a buffer first. The protobuf library calls Advance before it requests one, which Kestrel forbids
+        // after a flush.
         output.GetSpan();
         message.WriteTo(output);
         return [size];

@@ -9,7 +9,10 @@ internal sealed class GrpcCall : ClientRequest
 {
     private const string MetadataPrefix = "Grpc-Metadata-";
 
-    /// <summary>The client's deadline precedes the server's by the time that the request took to arrive.</summary>
+    /// <summary>
+    /// A call that is cancelled this close to its deadline is counted as timed out. The client's deadline comes earlier
+    /// than the server's, by the time that the request took to arrive.
+    /// </summary>
     private static readonly TimeSpan DeadlineToleranceMax = TimeSpan.FromMilliseconds(100);
 
     private readonly ServerContext _context;
@@ -84,8 +87,9 @@ internal sealed class GrpcCall : ClientRequest
     }
 
     /// <summary>
-    /// Returns the status under which the ended call is counted. A client resets the stream both when it cancels and
-    /// at its deadline, so only the elapsed time tells them apart. Calls that wait by design keep their status.
+    /// Returns the status under which the finished call is counted in the metrics. A client resets the stream both when
+    /// it cancels and at its deadline, so only the elapsed time distinguishes the two. Long-running calls keep their
+    /// status.
     /// </summary>
     public GrpcStatusCode CountedStatus(GrpcStatusCode code)
     {
@@ -117,7 +121,9 @@ internal sealed class GrpcCall : ClientRequest
         base.Dispose();
     }
 
-    /// <summary>A metadata value; the first one when there are several. Names are lower case.</summary>
+    /// <summary>
+    /// Returns the first value of a request metadata entry; null if there is none. Names are lower case.
+    /// </summary>
     public string? Metadata(string name)
     {
         var headers = Http.Request.Headers;

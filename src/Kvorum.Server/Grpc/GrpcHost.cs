@@ -152,7 +152,8 @@ internal sealed class GrpcHost
     {
         var response = http.Response;
 
-        // The Go client treats nearly every unary call as a write, even a login.
+        // Make etcd's Go client try another endpoint. It treats nearly every unary call as a write, even a login, and
+        // retries a write only after this exact text. The real cause goes in a header.
         if (failure is NodeImpairedException && !hadEffect && method is { IsStreaming: false, Name: not "Range" })
         {
             response.Headers[KvorumMetadata.Reason] = detail;
@@ -167,7 +168,8 @@ internal sealed class GrpcHost
 
         Fail(http, code, detail);
 
-        // A permanent failure gets no effect header, because that would make the client retry.
+        // The effect header tells Kvorum's client whether the call may have been applied. Omit it for permanent
+        // failures, because it would make the client retry.
         if (failure is KvorumException expected
             and not (ExceedsBudgetException or CallerRefusedException or ClusterVersionException
                 or MigratingException
@@ -202,8 +204,8 @@ internal sealed class GrpcHost
     }
 
     /// <summary>
-    /// Adds the migration hint when the response starts, because a lagging node may apply the migration during the
-    /// call.
+    /// Adds the header that reports a finished migration from another cluster. It runs when the response starts rather
+    /// than when the call does, because a lagging node may apply the migration during the call.
     /// </summary>
     private Task AddMigrationAsync(object response)
     {

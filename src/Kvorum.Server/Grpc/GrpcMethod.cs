@@ -36,7 +36,8 @@ internal abstract class GrpcMethod(string service, string name)
     public virtual bool IsLongRunning => IsStreaming;
 
     /// <summary>
-    /// Whether calls get a span. Streams may never end, and health checks would flood the traces, so neither does.
+    /// Whether calls get a tracing span. Streams do not, because they may never end; nor do health checks, which would
+    /// flood the traces.
     /// </summary>
     public bool IsTraced => Spans.IsOn && !IsStreaming && Service != "grpc.health.v1.Health";
 
@@ -132,6 +133,6 @@ internal readonly struct MessageWriter<TResponse>(MessagePipe pipe)
     /// <inheritdoc cref="MessagePipe.AddEncoded"/>
     public void AddEncoded(ReadOnlyMemory<byte>[] parts) => pipe.AddEncoded(parts);
 
-    /// <summary>Sends what was added; waits while the caller does not read.</summary>
+    /// <summary>Sends the buffered messages. Waits while the client is not reading.</summary>
     public ValueTask FlushAsync(CancellationToken cancel) => pipe.FlushAsync(cancel);
 }

@@ -3,7 +3,10 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>The value of <see cref="Protocol.Grpc.KvorumMetadata.Incarnations"/>, formatted once per change.</summary>
+/// <summary>
+/// Formats and caches the <see cref="Protocol.Grpc.KvorumMetadata.Incarnations"/> response header, which lists the
+/// members' incarnations (the random ids of their data directories).
+/// </summary>
 internal sealed class IncarnationHint
 {
     private volatile Formatted? _last;

@@ -24,7 +24,7 @@ internal abstract class MessagePipe
     public virtual void AddEncoded(ReadOnlyMemory<byte>[] parts) =>
         throw new NotSupportedException("Expected a pipe that sends protobuf.");
 
-    /// <summary>Sends what was added; waits while the caller does not read.</summary>
+    /// <summary>Sends the buffered messages. Waits while the client is not reading.</summary>
     public abstract ValueTask FlushAsync(CancellationToken cancel);
 
     /// <summary>Sends the only response of a call.</summary>

@@ -6,7 +6,8 @@ internal static class MethodAccess
     public static Access Of(string service, string name) => (service[(service.LastIndexOf('.') + 1)..], name) switch
     {
         ("Health", "Check" or "Watch") or ("ServerReflection", "ServerReflectionInfo") => Access.Open,
-        ("Watch", "Watch") => Access.Open, // As in etcd, each watcher is refused separately.
+        // As in etcd, anyone may open the stream, and access is checked for each watcher.
+        ("Watch", "Watch") => Access.Open,
         ("KV", "Range" or "RangeStream" or "Put" or "DeleteRange" or "Txn") => Access.User,
         ("KV", "Compact") => Access.Root,
         ("Lease", "LeaseGrant" or "LeaseRevoke" or "LeaseKeepAlive" or "LeaseTimeToLive" or "LeaseLeases") =>

@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Adds the size and the limit to a "request is too large" error for Kvorum's clients. Others get etcd's exact message,
-/// which they match.
+/// Adds the size and the limit to a "request is too large" error for Kvorum's clients. Other clients get etcd's message
+/// unchanged, because they compare its exact text.
 /// </summary>
 internal static class OversizedRequest
 {

@@ -6,9 +6,10 @@ namespace Kvorum.Server;
 /// <summary>Distinguishes a request that either side has aborted from a failure of the server.</summary>
 internal static class ClientAbort
 {
+    /// <summary>Whether the failure was caused by an abort of the request or its connection.</summary>
     /// <remarks>
     /// Kestrel fails the request body at once, but cancels <see cref="HttpContext.RequestAborted"/> later, on the
-    /// thread pool. In between, only the body shows the abort: every read throws the same exception.
+    /// thread pool. In between, the abort is detected by reading the body again, which throws the same exception.
     /// </remarks>
     public static bool Caused(Exception failure, HttpContext http)
     {

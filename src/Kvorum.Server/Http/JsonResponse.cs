@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace Kvorum.Server.Rest;
 
-/// <summary>Responds with a document of <see cref="ServerJson"/>.</summary>
+/// <summary>Sends JSON responses, serialized by <see cref="ServerJson"/>.</summary>
 internal static class JsonResponse
 {
     /// <summary>Sends a document and forbids caching.</summary>

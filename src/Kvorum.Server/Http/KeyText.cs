@@ -70,7 +70,10 @@ internal static class KeyText
         json.WriteString(encodingName, isText ? "utf-8"u8 : "base64"u8);
     }
 
-    /// <summary>Writes in segments, because the writer asks for up to six times a string's length at once.</summary>
+    /// <summary>
+    /// Writes bytes as a JSON property: as text if they are valid UTF-8, otherwise as base64. It writes in segments,
+    /// because <c>Utf8JsonWriter</c> requests a buffer of up to six times a string's length.
+    /// </summary>
     /// <returns>True for text, false for base64.</returns>
     public static bool WriteValue(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
     {

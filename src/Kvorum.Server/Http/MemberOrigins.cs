@@ -10,7 +10,7 @@ internal static class MemberOrigins
     /// <summary>Returns the other members' advertised client URLs that the caller's browser can use.</summary>
     public static IEnumerable<Uri> Of(MemberDirectory directory, HttpRequest request)
     {
-        // For a remote browser, a loopback URL is some other program on its own machine.
+        // Offer loopback URLs only to a local browser. For a remote one, they would lead to its own machine.
         var isLocal = Uri.TryCreate($"http://{request.Host}", UriKind.Absolute, out var own)
             && OptionCheck.IsLoopback(own);
         return directory.Status.Members.Where(member => member.Node != directory.Self.Node)

@@ -50,9 +50,10 @@ internal sealed class Origins(ServerContext context)
         IPAddress.TryParse(name.Host, out _) || _ownNames.Contains(name.Host);
 
     /// <summary>
-    /// Whether a request comes from a browser. A same-origin read has no Origin, over plain HTTP no Sec-Fetch-Site, and
-    /// possibly a forged User-Agent, but it always has Accept-Language. Node.js sends that too, but with Sec-Fetch-Mode
-    /// and no Sec-Fetch-Site, which no page can make a browser do.
+    /// Whether a request comes from a browser. The Origin header is not enough: a same-origin read has none, has no
+    /// Sec-Fetch-Site over plain HTTP, and may have a forged User-Agent. But a browser always sends Accept-Language.
+    /// Node.js sends that too, and is recognized by Sec-Fetch-Mode without Sec-Fetch-Site, a combination that no page
+    /// can make a browser send.
     /// </summary>
     public static bool IsFromBrowser(IHeaderDictionary headers) => !StringValues.IsNullOrEmpty(headers.Origin)
         || (headers.AcceptLanguage.Count > 0

@@ -1,6 +1,8 @@
 namespace Kvorum.Server.Rest;
 
-/// <summary>Percent-decoding to bytes (RFC 3986 §2.1), once and strictly.</summary>
+/// <summary>
+/// Percent-decoding to bytes (RFC 3986 §2.1). It decodes exactly once, and rejects malformed escapes.
+/// </summary>
 internal static class Percent
 {
     /// <summary>Decodes part of a path, in which a plus sign is literal.</summary>

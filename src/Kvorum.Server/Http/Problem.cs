@@ -164,7 +164,7 @@ internal sealed record Problem(string Name, int Status, string Title, Outcome Ou
     /// <summary>The problem's type URI. It is a URN, so that it depends on no host name.</summary>
     public string Type => "urn:kvorum:problem:" + Name;
 
-    /// <summary>A later try may succeed without any change by the caller.</summary>
+    /// <summary>Whether a retry of the same request may succeed later.</summary>
     public bool IsTransient => Status is 429 or 503 or 507;
 
     public static string NameOf(Outcome outcome) => outcome switch

@@ -111,11 +111,13 @@ internal static class ProblemWriter
         var response = http.Response;
         if (response.HasStarted)
         {
-            http.Abort(); // A partial response must not look complete.
+            // It is too late for an error status. Abort, so that the partial response cannot look complete.
+            http.Abort();
             return;
         }
 
-        // The reservation is already released, and an error response must not be rejected for lack of memory.
+        // Detach the request from the memory budget. Its reservation is already released, and an error response must
+        // not be rejected for lack of memory.
         http.Features.Set<RequestMemory>(null);
         response.Clear();
         ForbidSniffing(response);
@@ -126,7 +128,8 @@ internal static class ProblemWriter
 
         if (problem == Problem.Unauthenticated)
         {
-            // A browser would prompt for Basic credentials, and then attach them to other sites' requests.
+            // Offer Basic authentication only to programs. A browser would prompt for the credentials, and then attach
+            // them to requests that other sites' pages make.
             response.Headers.WWWAuthenticate = Origins.IsFromBrowser(http.Request.Headers)
                 ? "Bearer realm=\"kvorum\""
                 : new[] { "Basic realm=\"kvorum\", charset=\"UTF-8\"", "Bearer realm=\"kvorum\"" };

@@ -34,7 +34,7 @@ internal enum QueryFields
 /// </summary>
 internal readonly struct QueryOptions()
 {
-    /// <summary>The end of the year 9999.</summary>
+    /// <summary>The end of the year 9999, in Unix milliseconds.</summary>
     private const long TimeMax = 253_402_300_799_999;
 
     private const string SortsExpected =
@@ -48,7 +48,9 @@ internal readonly struct QueryOptions()
     /// <summary>The revision to read at; 0 for the newest.</summary>
     public long At { get; init; }
 
-    /// <summary>The key in the path is base64url, for keys a path cannot hold.</summary>
+    /// <summary>
+    /// Whether the key in the path is base64url-encoded, which allows keys that a URL path cannot express.
+    /// </summary>
     public bool IsKeyBase64 { get; init; }
 
     public byte[] Prefix { get; init; } = [];
@@ -83,7 +85,7 @@ internal readonly struct QueryOptions()
     /// <summary>How long the written key lives; 0 for no expiry.</summary>
     public long TtlSeconds { get; init; }
 
-    /// <summary>Unix milliseconds.</summary>
+    /// <summary>The "time" parameter, in Unix milliseconds; null if not given.</summary>
     public long? Time { get; init; }
 
     public string? User { get; init; }

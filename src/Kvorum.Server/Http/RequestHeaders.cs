@@ -14,7 +14,8 @@ internal static class RequestHeaders
     public const string IdempotencyKey = "Idempotency-Key";
 
     /// <summary>
-    /// Whether the Accept header ranks HTML above JSON, as browsers do. Wildcards and ties count as programs.
+    /// Whether the Accept header ranks HTML above JSON, as a browser's does. Wildcards are ignored, and a tie gives
+    /// false.
     /// </summary>
     public static bool PrefersHtml(HttpRequest request)
     {
@@ -89,7 +90,8 @@ internal static class RequestHeaders
     }
 
     /// <summary>
-    /// Whether If-None-Match holds: none of its entity tags matches <paramref name="modRevision"/> (RFC 9110 §13.1.2).
+    /// Whether the If-None-Match condition is true, which means that none of its entity tags matches
+    /// <paramref name="modRevision"/> (RFC 9110 §13.1.2).
     /// </summary>
     public static bool NoneMatchHolds(StringValues tags, long modRevision)
     {

@@ -20,10 +20,10 @@ internal readonly struct RequestTarget
         _pathEnd = pathEnd;
     }
 
-    /// <summary>Starts with a slash; still percent-encoded. Empty for the target <c>*</c>.</summary>
+    /// <summary>The path, still percent-encoded. It starts with a slash, or is empty for the target <c>*</c>.</summary>
     public ReadOnlySpan<char> Path => _raw.AsSpan(_pathStart, _pathEnd - _pathStart);
 
-    /// <summary>Without the question mark; still percent-encoded.</summary>
+    /// <summary>The query string without its question mark, still percent-encoded.</summary>
     public ReadOnlySpan<char> Query => _pathEnd < _raw.Length ? _raw.AsSpan(_pathEnd + 1) : default;
 
     public ReadOnlySpan<char> PathAndQuery => _raw.AsSpan(_pathStart);

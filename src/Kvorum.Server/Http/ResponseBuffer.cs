@@ -6,7 +6,10 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Buffers a response body, so that its length is known before it is sent.</summary>
-/// <param name="memory">The reservation to grow with the body. Pass it for bodies that can be many megabytes.</param>
+/// <param name="memory">
+/// The request's memory reservation, which is then grown along with the body. Pass it for bodies that can be many
+/// megabytes.
+/// </param>
 internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWriter<byte>, IDisposable
 {
     /// <summary>Uses relaxed escaping, which is safe because every response has a "nosniff" header.</summary>
@@ -16,7 +19,10 @@ internal sealed class ResponseBuffer(RequestMemory? memory = null) : IBufferWrit
         SkipValidation = true,
     };
 
-    /// <summary>The segments before the current one. They are not rented: the pool would keep them all.</summary>
+    /// <summary>
+    /// The completed segments before the current buffer. They are allocated rather than rented, because the array pool
+    /// would retain them all afterwards.
+    /// </summary>
     private List<ReadOnlyMemory<byte>>? _full;
 
     private long _fullBytes;

@@ -30,7 +30,8 @@ internal sealed record RestRoute(Verbs Verbs, string Template, Access Access, Re
     public string Name { get; } = Template.Replace("{*", "{", StringComparison.Ordinal);
 
     /// <summary>
-    /// A custom matcher to use instead of the template. It receives the path from the first parameter on.
+    /// A custom matcher to use instead of the template. It receives the rest of the path, starting where the template's
+    /// first parameter would be.
     /// </summary>
     public Func<ReadOnlySpan<char>, bool>? Matches { get; init; }
 

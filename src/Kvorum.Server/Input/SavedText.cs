@@ -4,13 +4,18 @@ using System.Text.Unicode;
 
 namespace Kvorum.Server;
 
-/// <summary>Text as editors and PowerShell save it: UTF-8, or the encoding that a byte order mark names.</summary>
+/// <summary>
+/// Reads text files as editors and PowerShell save them: in UTF-8, or in the encoding that a byte order mark indicates.
+/// </summary>
 internal static class SavedText
 {
-    /// <summary>The largest JSON file of settings.</summary>
+    /// <summary>The size limit for a JSON settings file.</summary>
     public const int JsonBytesMax = 1 << 20;
 
-    /// <summary>UTF-32 comes first: its little-endian mark begins with that of UTF-16.</summary>
+    /// <summary>
+    /// The encodings that are detected by their byte order mark. UTF-32 comes first, because its little-endian mark
+    /// begins with that of UTF-16.
+    /// </summary>
     private static readonly Encoding[] WideEncodings =
     [
         new UTF32Encoding(bigEndian: false, byteOrderMark: true, throwOnInvalidCharacters: true),
@@ -87,7 +92,8 @@ internal static class SavedText
         }
         catch (JsonException e)
         {
-            // The parser counts from 0 and in bytes. One character is shown: the line may hold a password.
+            // The parser reports a zero-based line and byte position. Show only the offending character, because the
+            // line may hold a password.
             var number = (int)(e.LineNumber ?? 0);
             var line = Encoding.UTF8.GetBytes(text.Split('\n').ElementAtOrDefault(number) ?? "");
             var rest = Encoding.UTF8.GetString(line.AsSpan((int)Math.Min(e.BytePositionInLine ?? 0, line.Length)));

@@ -9,7 +9,10 @@ internal static class UserInputPath
     private static readonly char[] Separators = [Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar];
 
     /// <summary>Returns the intended path: removes surrounding quotes and white space, and expands "~".</summary>
-    /// <param name="isInUse">Whether to keep the path exactly as typed; by default, if it is an existing file.</param>
+    /// <param name="isInUse">
+    /// Tests whether the path as typed is already in use, in which case it is not cleaned. The default tests for an
+    /// existing file.
+    /// </param>
     /// <param name="root">The base for a relative path; by default the path stays relative.</param>
     /// <exception cref="FormatException">The path looks mistyped; the message says what was expected.</exception>
     public static string Resolve(string text, Func<string, bool>? isInUse = null, string root = "")
@@ -25,7 +28,7 @@ internal static class UserInputPath
             throw new FormatException("a path, not empty");
         }
 
-        // Directories that exist are accepted whatever their names.
+        // Check only the parts of the path that do not exist yet. Existing ones are accepted whatever their names.
         var path = Path.Combine(root, clean);
         for (var part = path; part is { Length: > 0 } && !Path.Exists(part); part = Path.GetDirectoryName(part))
         {

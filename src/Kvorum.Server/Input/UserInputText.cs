@@ -38,7 +38,9 @@ internal static class UserInputText
     /// <summary>Quotes a value for a message, on one line and escaped unambiguously.</summary>
     public static string Quote(string text) => $"'{Escape(text.Replace(@"\", @"\\", StringComparison.Ordinal))}'";
 
-    /// <summary>Writes characters that cannot be seen, or that act on a terminal, as \r or \u00a0.</summary>
+    /// <summary>
+    /// Replaces invisible characters and terminal control characters with escapes such as \r or \u00a0.
+    /// </summary>
     public static string Escape(string text) => string.Concat(text.Select(letter => letter switch
     {
         '\r' => @"\r",
@@ -52,7 +54,9 @@ internal static class UserInputText
     public static string Excerpt(string text, int lengthMax = 128) =>
         Escape(text.Length > lengthMax ? $"{text[..lengthMax]}..." : text);
 
-    /// <summary>A value as one word of a suggested command, for a POSIX shell or, on Windows, PowerShell.</summary>
+    /// <summary>
+    /// Quotes a value as one argument of a suggested command, for a POSIX shell or, on Windows, PowerShell.
+    /// </summary>
     public static string ShellWord(string text) =>
         text.All(letter => char.IsAsciiLetterOrDigit(letter) || "/._-:=,".Contains(letter, StringComparison.Ordinal))
             ? text

@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>The server's background work, by the name that the log shows.</summary>
+/// <summary>The server's background jobs. The names appear in the log.</summary>
 internal enum Job
 {
     Archive,

@@ -11,13 +11,13 @@ namespace Kvorum.Server;
 internal sealed class JobRunner(ILogger logger, TimeProvider time)
 #pragma warning restore CA1001
 {
-    /// <summary>The number of consecutive failures from which a failure counts as persistent.</summary>
+    /// <summary>After this many consecutive failures, a job is considered to be failing persistently.</summary>
     public const int FailuresMax = 10;
 
     /// <summary>A run that lasts this long resets the count of consecutive failures.</summary>
     public static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>Each job is logged at most once in this time.</summary>
+    /// <summary>A job's failures are logged at most once per this interval.</summary>
     public static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
     private readonly CancellationTokenSource _stop = new();
@@ -74,7 +74,10 @@ internal sealed class JobRunner(ILogger logger, TimeProvider time)
         }
     }
 
-    /// <summary>The server's clock, with timers that run as this job.</summary>
+    /// <summary>
+    /// Returns a time provider whose timer callbacks run as the given job, so that their exceptions are logged and the
+    /// callback is retried.
+    /// </summary>
     public TimeProvider ClockFor(Job job) => new JobClock(this, job, time);
 
     /// <summary>

@@ -14,7 +14,8 @@ namespace Kvorum.Server.Etcd.Json;
 internal sealed class JsonGateway
 {
     /// <summary>
-    /// Browsers can send a token only as a WebSocket subprotocol, and require the server to confirm the protocol.
+    /// The WebSocket subprotocol that accompanies a token. Browsers can send a token only in the list of subprotocols,
+    /// and require the server to confirm one of them.
     /// </summary>
     private const string TokenProtocol = "Bearer";
 

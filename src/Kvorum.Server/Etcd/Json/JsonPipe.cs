@@ -16,8 +16,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     : BudgetedPipe(call, isStream ? StreamCopies : 1)
 {
     /// <summary>
-    /// The memory factor of a streamed message, which is held as an object, as base64 text, and again in the web
-    /// server's buffer.
+    /// The memory needed to send a streamed message, as a multiple of its size. It is held as an object, as base64
+    /// text, and again in the web server's buffer.
     /// </summary>
     public const int StreamCopies = 4;
 
@@ -43,7 +43,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
             while (true)
             {
                 var read = await _input.ReadAsync(cancel).ConfigureAwait(false);
-                // A failure discards everything.
+                // Consume the whole buffer if the code below throws. Otherwise it sets the real positions.
                 var consumed = read.Buffer.End;
                 var examined = read.Buffer.End;
                 try
@@ -85,7 +85,7 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
         }
     }
 
-    /// <summary>A body that is missing or empty stands for an empty object.</summary>
+    /// <summary>Reads the call's only request. A missing or empty body is treated as an empty object.</summary>
     public override async ValueTask<TRequest> ReadOnlyAsync<TRequest>(MessageParser<TRequest> parser)
     {
         var request = await ReadAsync(parser, http.RequestAborted).ConfigureAwait(false);
@@ -152,7 +152,8 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     }
 
     /// <summary>
-    /// Each write becomes one HTTP/1.1 chunk. Clients such as etcd3gw parse every chunk of a stream as a message.
+    /// Sends the messages. On a stream, each message is written in one call, so that it becomes one HTTP/1.1 chunk.
+    /// Clients such as etcd3gw parse every chunk as a complete message.
     /// </summary>
     protected override async ValueTask SendAsync(
         List<OutgoingMessage> messages, TransferDeadline? deadline, CancellationToken cancel)
@@ -168,8 +169,9 @@ internal sealed class JsonPipe(HttpContext http, GrpcCall call, bool isStream)
     }
 
     /// <summary>
-    /// Writes to the response. Kestrel aborts the connection when a write is cancelled, but an HTTP/1.1 client that
-    /// half-closes expects a complete response, so its write may continue for the connection's grace period.
+    /// Writes to the response. On HTTP/1.1 the write is not cancelled when the client closes its sending side: Kestrel
+    /// would abort the connection, but such a client still expects a complete response. The write may then continue for
+    /// the connection's grace period. Any other cancellation aborts the connection.
     /// </summary>
     public static ValueTask<FlushResult> WriteAsync(
         HttpContext http, ReadOnlyMemory<byte> text, CancellationToken cancel)

@@ -20,7 +20,9 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
     /// <summary>Whether the client has closed the socket or disconnected.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <exception cref="OperationCanceledException">The caller closed the socket: here that ends the call.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The client closed the socket, which ends the whole call.
+    /// </exception>
     public override async ValueTask<TRequest?> ReadAsync<TRequest>(
         MessageParser<TRequest> parser, CancellationToken cancel)
         where TRequest : class
@@ -142,7 +144,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         await socket.CloseOutputAsync(StatusOf(code), null, cancel).ConfigureAwait(false);
     }
 
-    /// <returns>Null when the caller closes.</returns>
+    /// <returns>The next part of a message; null if the client has closed the socket.</returns>
     private async ValueTask<ValueWebSocketReceiveResult?> ReceiveAsync(CancellationToken cancel)
     {
         // The receive ignores the call's token, because cancelling it would abort the socket before the status is sent.
@@ -159,7 +161,7 @@ internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream)
         {
             while (!_isClosed)
             {
-                await ReceiveAsync(CancellationToken.None).ConfigureAwait(false); // Nothing more is expected.
+                await ReceiveAsync(CancellationToken.None).ConfigureAwait(false); // Discard any further messages.
             }
         }
         catch (WebSocketException)

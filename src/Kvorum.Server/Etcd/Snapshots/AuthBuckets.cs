@@ -7,7 +7,10 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Users and roles in etcd's buckets. Tokens and the member secret are not exported.</summary>
+/// <summary>
+/// Converts users and roles to and from etcd's bbolt buckets. Tokens, and the secret with which members authenticate
+/// each other, are not exported.
+/// </summary>
 internal static class AuthBuckets
 {
     private static ReadOnlySpan<byte> EnabledKey => "authEnabled"u8;
@@ -45,7 +48,10 @@ internal static class AuthBuckets
         Options = new V3.UserAddOptions { NoPassword = user.PasswordHash is null },
     }));
 
-    /// <returns>Null for a store that never had a user or role, which any cluster version can hold.</returns>
+    /// <summary>Reads the users and roles from a snapshot.</summary>
+    /// <returns>
+    /// Null for a store that never had a user or role, so that restoring it needs no particular cluster version.
+    /// </returns>
     /// <exception cref="InvalidDataException">
     /// A user or role cannot be restored. Skipping it could leave the store unprotected.
     /// </exception>

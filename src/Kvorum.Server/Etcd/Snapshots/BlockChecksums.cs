@@ -97,7 +97,7 @@ internal sealed class BlockChecksums
             }
         }
 
-        return (0, HeadEnd); // All blocks match, which leaves only the leading pages.
+        return (0, HeadEnd); // All blocks match, so the corruption must be in the leading pages.
     }
 
     private uint[] Blocks(int pagesPerBlock) => [.. _pages.Chunk(pagesPerBlock).Select(pages =>

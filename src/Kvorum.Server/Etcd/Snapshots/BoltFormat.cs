@@ -13,7 +13,7 @@ internal static class BoltFormat
     /// <summary>A page header: page number (u64), kind (u16), element count (u16), overflow pages (u32).</summary>
     public const int PageHeaderBytes = 16;
 
-    /// <summary>An element of a leaf or branch page, without its key and value.</summary>
+    /// <summary>The size of an element of a leaf or branch page, without its key and value.</summary>
     public const int ElementBytes = 16;
 
     /// <summary>

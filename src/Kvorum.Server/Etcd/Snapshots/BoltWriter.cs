@@ -15,7 +15,7 @@ internal sealed class BoltWriter
 {
     private const ulong FreelistPage = 2;
 
-    /// <summary>A branch with fewer children is refused by bbolt's check.</summary>
+    /// <summary>The minimum number of children of a branch page; bbolt's consistency check rejects fewer.</summary>
     private const int ChildrenMin = 2;
 
     private readonly BoltPage _leaf = new(BoltFormat.LeafKind);
@@ -28,8 +28,10 @@ internal sealed class BoltWriter
     private readonly List<(byte[] Name, ulong RootPage)> _buckets = [];
     private ulong _nextPage = FreelistPage + 1;
 
-    /// <param name="extent">The result of <see cref="End"/> in the first pass; any value during that pass.</param>
-    /// <param name="sums">The page checksums from the first pass; null during that pass.</param>
+    /// <param name="extent">
+    /// In the second pass, the result of <see cref="End"/> from the first pass. In the first pass, any value.
+    /// </param>
+    /// <param name="sums">In the second pass, the page checksums from the first pass. In the first pass, null.</param>
     public BoltWriter(BoltExtent extent, BlockChecksums? sums = null)
     {
         var head = Output.GetSpan((int)_nextPage * BoltFormat.PageBytes)[..((int)_nextPage * BoltFormat.PageBytes)];

@@ -5,7 +5,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Quotas and the owners of leases, in buckets of our own that etcd ignores.</summary>
+/// <summary>Stores quotas and lease owners in a snapshot, in extra buckets that etcd ignores.</summary>
 internal static class QuotaBuckets
 {
     public const string Owners = "kvorumLeaseOwners";
@@ -25,10 +25,10 @@ internal static class QuotaBuckets
     }
 
     /// <summary>
-    /// Loads lease owners and quotas. The leases must be loaded first. An owner's lease may be missing, because etcd
-    /// expires leases without updating our buckets.
+    /// Loads lease owners and quotas. The leases must be loaded first. An owner's lease may be missing: if etcd has run
+    /// on the database, it has expired leases without updating these buckets.
     /// </summary>
-    /// <param name="state">Null to check only.</param>
+    /// <param name="state">The state to load into; null to validate only.</param>
     /// <exception cref="InvalidDataException">A row is malformed.</exception>
     public static void Read(BoltReader file, string path, InitialState? state)
     {

@@ -5,13 +5,17 @@ using Google.Protobuf;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>The write-ahead log that etcd's 'snapshot restore' writes, before etcd has appended to it.</summary>
-/// <remarks>Only then does the database beside it hold every committed write (docs/formats.md).</remarks>
-/// <param name="Node">etcd's id of the member whose log it is.</param>
+/// <remarks>
+/// Only while the log is in that state is etcd's database file sure to hold every committed write (docs/formats.md).
+/// </remarks>
+/// <param name="Node">etcd's id of the member that owns the log.</param>
 internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<EtcdSnapshotMember> Members)
 {
     public const string FileName = "0000000000000000-0000000000000000.wal";
 
-    /// <summary>A restore writes about 200 bytes per member; the rest of the file is zeros.</summary>
+    /// <summary>
+    /// How much of the log file is read. A restore writes about 200 bytes per member; the rest of the file is zeros.
+    /// </summary>
     private const int HeadBytes = 64 << 10;
 
     // Types of walpb.Record.
@@ -71,7 +75,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         var crc = uint.MaxValue;
         while (rest.Length >= sizeof(ulong))
         {
-            // The top byte counts the padding.
+            // The frame's low 56 bits are the record's length, and its top byte holds the number of padding bytes.
             var frame = BinaryPrimitives.ReadUInt64LittleEndian(rest);
             var length = frame & (ulong.MaxValue >> 8);
             var padding = frame >> 56 & 7;

@@ -18,7 +18,10 @@ internal sealed class RowSorter(ScratchFile file, BlockCodec codec, int batchByt
     /// <summary>A row's header in the file: value length (u32), stored length (u32), revision length (u8).</summary>
     public const int HeadBytes = 9;
 
-    /// <summary>Shorter values gain too little from compression, and longer ones would need a second buffer.</summary>
+    /// <summary>
+    /// The range of value sizes that are compressed. Shorter values gain too little, and longer ones would need a large
+    /// second buffer.
+    /// </summary>
     private const int CompressedBytesMin = 1 << 10;
 
     private const int CompressedBytesMax = 1 << 20;

@@ -10,8 +10,8 @@ namespace Kvorum.Server.Etcd.Snapshots;
 internal sealed class ScratchFile : IDisposable
 {
     /// <summary>
-    /// The file is synced, and later freed, in steps of this size. The log's syncs would otherwise wait while the
-    /// kernel writes all of it back at once, and while the disk discards all of its blocks.
+    /// The file is synced, and later truncated, in steps of this size. Otherwise the Raft log's syncs would stall while
+    /// the kernel writes back the whole file at once, or the disk discards all its blocks.
     /// </summary>
     public const int StepBytes = 8 << 20;
 
@@ -90,7 +90,7 @@ internal sealed class ScratchFile : IDisposable
         }
         catch (IOException)
         {
-            // Closing frees the rest.
+            // Ignore the failure: closing the file frees the remaining space.
         }
 
         _file.Dispose();

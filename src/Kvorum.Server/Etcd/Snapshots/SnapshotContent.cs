@@ -14,7 +14,7 @@ internal sealed class SnapshotContent : IDisposable
     /// </summary>
     private const int ReferenceBytes = 12;
 
-    /// <summary>An import reads rows to index them, to hash them and to write them.</summary>
+    /// <summary>How often an import reads the rows: once each to index, to hash and to write them.</summary>
     private const int ImportPasses = 3;
 
     private readonly string _path;
@@ -103,7 +103,7 @@ internal sealed class SnapshotContent : IDisposable
     /// <summary>Returns the store's revision, which requires reading all rows.</summary>
     public long FindRevision() => Fill(null, []).Revision;
 
-    /// <summary>Takes over an open file, and checks its hash.</summary>
+    /// <summary>Takes ownership of an open file, and checks its hash.</summary>
     public static SnapshotContent Open(FileStream file, string name, Action<EtcdSnapshotProgress> onProgress)
     {
         file.Position = 0;
@@ -147,7 +147,9 @@ internal sealed class SnapshotContent : IDisposable
     /// </summary>
     /// <param name="revisionIncrease">The amount to add to the snapshot's revision.</param>
     /// <param name="isCompacted">Whether to discard all history before the newest revision.</param>
-    /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The snapshot has content that cannot be stored; the message says which.
+    /// </exception>
     public LoadedSnapshot Load(long revisionIncrease = 0, bool isCompacted = false)
     {
         _passes = ImportPasses;
@@ -158,7 +160,9 @@ internal sealed class SnapshotContent : IDisposable
     /// Validates and counts the content like an import, but in one pass. The returned state's values and hash are not
     /// valid.
     /// </summary>
-    /// <exception cref="InvalidDataException">Something in it cannot be stored; the message names it.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The snapshot has content that cannot be stored; the message says which.
+    /// </exception>
     public LoadedSnapshot Summarize() => Load(resolver: null, revisionIncrease: 0, isCompacted: false);
 
     /// <summary>Reports 100% progress, which an import that skips rows would otherwise not reach.</summary>
@@ -204,12 +208,12 @@ internal sealed class SnapshotContent : IDisposable
         var compacted = CompactedRevision;
         foreach (var row in _file.Read("key"))
         {
-            // The first write of an empty store makes revision 2.
+            // Revisions must ascend from 2, which is the revision of the first write to an empty store.
             var at = RevisionOf(row.Key.Span);
             Require(at.Main >= 2 && at.CompareTo(last) > 0, $"a revision above {last.Main}", $"{at.Main}");
             last = at;
 
-            // 'etcdutl snapshot restore --bump-revision' leaves an empty row, and compacts up to it.
+            // Skip the empty row that 'etcdutl snapshot restore --bump-revision' leaves at the compacted revision.
             if (!row.Value.IsEmpty || at.Main > compacted)
             {
                 yield return (at, Read(row, at), row);
@@ -228,6 +232,7 @@ internal sealed class SnapshotContent : IDisposable
         return Parse(_row.AsMemory(0, length)).Value.Span;
     }
 
+    /// <summary>Validates the snapshot's content and, if a state is given, loads the content into it.</summary>
     /// <param name="detached">The revisions of rows to load without their lease.</param>
     private (long Revision, long Compacted) Fill(InitialState? state, HashSet<Revision> detached)
     {

@@ -20,7 +20,7 @@ internal sealed class SnapshotFile : IDisposable
 
     private const long ExpansionBytesMin = 16 << 20;
 
-    /// <summary>etcd's default quota.</summary>
+    /// <summary>The upper limit for <see cref="ExpansionBytesFor"/>, equal to etcd's default storage quota.</summary>
     private const long ExpansionBytesMax = 2L << 30;
 
     private readonly ScratchFile _scratch;
@@ -56,12 +56,15 @@ internal sealed class SnapshotFile : IDisposable
 
     public long Bytes => _extent.Bytes;
 
-    /// <summary>Old revisions were left out; see <see cref="KvCapture.Export"/>.</summary>
+    /// <summary>
+    /// Whether old revisions were left out to limit the file's size; see <see cref="KvCapture.Export"/>.
+    /// </summary>
     public bool OmitsHistory { get; private init; }
 
     /// <summary>
-    /// How much a backup may grow by storing each version of a list in full: half the free storage quota, so that a
-    /// similar node can restore it.
+    /// How many bytes a backup may grow by expanding list values, which the store keeps as deltas but etcd's format
+    /// stores in full for every version. It is half the free storage quota, so that a similar node can restore the
+    /// backup.
     /// </summary>
     public static long ExpansionBytesFor(NodeStatus node) =>
         Math.Clamp((node.EngineBytesMax - node.DataBytes) / 2, ExpansionBytesMin, ExpansionBytesMax);

@@ -3,7 +3,7 @@ namespace Kvorum.Server.Etcd.Snapshots;
 /// <summary>Detects the format of a supposed snapshot file from its first bytes.</summary>
 internal static class SnapshotFormat
 {
-    /// <summary>Enough for every signature; that of tar is at offset 257.</summary>
+    /// <summary>How many bytes are examined. This covers every signature, including tar's at offset 257.</summary>
     public const int HeadBytes = 512;
 
     public static byte[] HeadOf(FileStream file)

@@ -5,7 +5,7 @@ using Kvorum.Node;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>Members as etcd keeps them in its database: under their id, as JSON.</summary>
+/// <summary>Converts members to and from their form in etcd's database: JSON, keyed by the member id.</summary>
 internal static class SnapshotMember
 {
     /// <summary>Returns a row for each member whose address is known, in key order.</summary>
@@ -49,7 +49,9 @@ internal static class SnapshotMember
         }
     }
 
-    /// <summary>Voters and learners of raftpb.ConfState, for a file that has nothing but their ids.</summary>
+    /// <summary>
+    /// Parses the voters and learners of a raftpb.ConfState, for a snapshot that has only the members' ids.
+    /// </summary>
     /// <exception cref="InvalidDataException">The JSON is not a ConfState.</exception>
     public static IEnumerable<EtcdSnapshotMember> FromConfState(ReadOnlyMemory<byte> json, string path)
     {

@@ -48,7 +48,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
                     $"kvorum: {SnapshotsMax} snapshots of this node are in progress; retry later or use another node");
             }
 
-            // A backup is never refused for memory: there are few at a time, and they size their buffers to the budget.
+            // Reserve the memory even beyond the budget, so that a backup is never refused for lack of it. Only a few
+            // run at a time, and their buffers are sized to the budget.
             call.Memory.Overdraw(MemoryBytesOf(node.Context));
             call.Memory.MustRespond = true;
             using var file = await TakeAsync(node.Context, () => CaptureAsync(call), logger, call.Cancel)
@@ -81,8 +82,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             var expansionBytesMax = SnapshotFile.ExpansionBytesFor(context.Status);
             var capture = await captureAsync().ConfigureAwait(false);
 
-            // Create blocks on the disk for seconds, so it gets its own thread. It must start even after cancellation,
-            // because it disposes the capture.
+            // SnapshotFile.Create blocks on the disk for seconds, so it gets its own thread. It must start even after
+            // cancellation, because it disposes the capture.
             var file = await Task.Factory.StartNew(
                 () => SnapshotFile.Create(capture, members, scratch, cancel, batchBytes, expansionBytesMax),
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
@@ -144,7 +145,8 @@ internal sealed class SnapshotService(EtcdNode node, ILogger logger)
             {
                 Header = header,
                 RemainingBytes = (ulong)remainingBytes,
-                Blob = UnsafeByteOperations.UnsafeWrap(part), // It is copied before the next part is made.
+                // No copy is needed: the flush below encodes the part before its buffer is reused.
+                Blob = UnsafeByteOperations.UnsafeWrap(part),
             });
             await responses.FlushAsync(call.Cancel).ConfigureAwait(false);
             idle.Change(IdleMax, Timeout.InfiniteTimeSpan);

@@ -5,14 +5,15 @@ using Kvorum.Storage;
 namespace Kvorum.Server.Etcd.Snapshots;
 
 /// <summary>
-/// Turns a backup as operators keep it into a seekable database file. Pipes and archives are copied to unlinked files
-/// in <paramref name="scratchPath"/>, which vanish however the process ends. The source is only read.
+/// Opens a backup (a file, pipe, archive or etcd data directory) as a seekable database file. Pipes and archives are
+/// copied to unlinked files in <paramref name="scratchPath"/>, which disappear however the process ends. The source is
+/// never modified.
 /// </summary>
 internal sealed class SnapshotSource(string path, string scratchPath, CancellationToken cancel)
 {
     public const string StandardInput = "-";
 
-    /// <summary>Eight times the largest database that etcd recommends.</summary>
+    /// <summary>The size limit for unpacked data: eight times the largest database that etcd recommends.</summary>
     private const long UnpackedBytesMax = 64L << 30;
 
     /// <summary>The maximum nesting of archive formats; a .tar.gz has two layers.</summary>
@@ -28,7 +29,8 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
     /// <exception cref="InvalidDataException">It is damaged, or does not hold exactly one snapshot.</exception>
     public FileStream Open()
     {
-        // Opening a named pipe blocks until it has a writer.
+        // Open the input on another thread, so that the wait can be cancelled. Opening a named pipe blocks until it has
+        // a writer.
         var input = Wait(Task.Run(OpenInput, cancel));
         if (input is not FileStream { CanSeek: true } file)
         {
@@ -71,8 +73,8 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
     }
 
     /// <summary>
-    /// Returns the data directory of the Kvorum node that converted this member/snap/db and holds all later writes;
-    /// null if there is none.
+    /// If a Kvorum node has converted this etcd database (member/snap/db) in place, returns that node's data directory,
+    /// which holds all later writes. Otherwise returns null.
     /// </summary>
     private static string? ConverterOf(string database) =>
         new FileInfo(database) is { Name: "db", Directory: { Name: "snap", Parent: { Name: "member" } member } }
@@ -85,8 +87,8 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         Directory.Exists(log) && Directory.EnumerateFiles(log, "*.wal").Any() && RestoredLog.Read(log) is null;
 
     /// <summary>
-    /// Whether an archived database is inside a Kvorum node's directory, and therefore only that node's initial state.
-    /// As for an unpacked directory, a member/snap/db that no node has converted is exempt.
+    /// Whether a database found in an archive lies inside a Kvorum node's data directory. It is then only that node's
+    /// initial state, and lacks its later writes. The exception is a member/snap/db that the node has not converted.
     /// </summary>
     /// <param name="metadataFiles">The entries named member.json, identity or etcd-restore.</param>
     private static bool IsOutdated(string database, HashSet<string> metadataFiles) => metadataFiles
@@ -96,7 +98,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
             && (database != $"{node}member/snap/db"
                 || metadataFiles.Contains(node + DataPathCheck.EtcdRestoreFileName)));
 
-    /// <summary>An entry's name in the form /a/b.</summary>
+    /// <summary>Normalizes an archive entry's name to the form /a/b.</summary>
     private static string Normalize(string name) =>
         string.Concat(name.Split('/', '\\').Where(part => part is not ("" or ".")).Select(part => $"/{part}"));
 
@@ -162,7 +164,7 @@ internal sealed class SnapshotSource(string path, string scratchPath, Cancellati
         catch (Exception e) when (e is InvalidDataException or EndOfStreamException or NotSupportedException
             or FormatException or OverflowException or ArgumentException or InvalidOperationException)
         {
-            // The framework reports every gzip error as an unsupported compression method.
+            // Use our own text for gzip, because .NET reports every gzip error as an unsupported compression method.
             var reason = SnapshotFormat.IsGzip(head) ? "its gzip data is damaged." : e.Message;
             throw new InvalidDataException($"{path} cannot be unpacked: {reason}", e);
         }

@@ -4,7 +4,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Server.Etcd.Snapshots;
 
-/// <summary>A row of a bucket; its bytes are valid until the next one is asked for.</summary>
+/// <summary>A key and value in a bbolt bucket. The bytes are valid only until the next row is read.</summary>
 internal readonly record struct BucketRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 {
     /// <summary>Where the value starts in its file, if a <see cref="BoltReader"/> read the row.</summary>
@@ -110,7 +110,10 @@ internal sealed class SortedRows(ScratchFile file, IReadOnlyList<SortedRun> runs
             return true;
         }
 
-        /// <summary>Reads the next bytes. After each move, the caller must read the stored value.</summary>
+        /// <summary>
+        /// Reads the run's next bytes. After each <c>MoveNext</c>, the caller must use this to read the row's stored
+        /// value.
+        /// </summary>
         public void Read(Span<byte> output)
         {
             while (output.Length > 0)
