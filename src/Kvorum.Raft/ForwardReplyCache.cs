@@ -1,8 +1,8 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Caches the replies to forwarded requests, so that a duplicate gets the same reply and is not executed again. The
-/// cache is bounded, and a duplicate whose reply was evicted gets no reply.
+/// Caches the replies to forwarded membership changes and leadership transfers, so that a duplicate request gets the
+/// same reply and is not executed again. The cache is bounded, and a duplicate whose reply was evicted gets no reply.
 /// </summary>
 internal sealed class ForwardReplyCache
 {
@@ -13,8 +13,8 @@ internal sealed class ForwardReplyCache
     public const int PeersMax = 2 * Membership.NodesMax;
 
     /// <summary>
-    /// The width of the range of request ids, ending at the last evicted one, that count as evicted. Each process
-    /// starts its ids at a random value, so an id outside that range is a new request or comes from another process.
+    /// A request may have been evicted if its id is at most the last evicted id and less than this far below it. Each
+    /// process starts its ids at a random value, so any other id is a new request or comes from another process.
     /// </summary>
     private const ulong EvictedIdRange = 1UL << 32;
 

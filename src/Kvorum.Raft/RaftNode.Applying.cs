@@ -1,8 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Applying (paper Fig. 2, all servers): at the end of each step, passes newly committed entries to the host for its
-/// state machine. This part also evicts entries, to bound the memory of the log.
+/// Applying (paper Fig. 2, all servers), the last stage of a write after replication has committed it. At the end of
+/// each step, this part passes newly committed entries to the host, which applies them to its state machine. It also
+/// evicts old entries from memory, to bound the size of the in-memory log.
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -10,8 +11,9 @@ public sealed partial class RaftNode
     internal const int ApplyingEntriesMax = 16_384;
 
     /// <summary>
-    /// The cache limit for entries that no peer needs, which are kept in case the leader changes. A larger cache would
-    /// keep every entry alive until the garbage collector promotes it to an older generation.
+    /// The most bytes of applied entries that stay in memory although no peer needs them. They are kept in case the
+    /// leader changes. A larger cache would keep every entry alive until the garbage collector promotes it to an older
+    /// generation.
     /// </summary>
     internal const int UnneededBytesMax = 512 * 1024;
 
@@ -27,8 +29,8 @@ public sealed partial class RaftNode
     private LogIndex Settled => LogIndex.Min(_applied, _writes.Durable);
 
     /// <summary>
-    /// Whether another committed entry may be passed to the host. Applying pauses at its limits, and while a snapshot
-    /// may replace the state machine.
+    /// Whether another committed entry may be passed to the host. Applying pauses while the host has too many entries
+    /// or bytes still to apply, and while an incoming snapshot may replace the state machine.
     /// </summary>
     private bool CanHandOut => _handedOut < _commit && _installing is null && _applying.Count < ApplyingEntriesMax
         && _applyingBytes <= _options.UncommittedBytesMax / 4;
@@ -90,9 +92,9 @@ public sealed partial class RaftNode
 
     /// <summary>Evicts entries that are both applied and locally durable, down to the cache limits.</summary>
     /// <remarks>
-    /// Being committed is not enough, because the peers' disks may be faster than the local one for a long time. A
-    /// leader that holds too much rejects proposals. A follower cannot, so it also evicts durable entries that it has
-    /// yet to apply.
+    /// A committed entry must stay in memory until it is durable here, because the peers' disks may be faster than the
+    /// local one for a long time. A leader bounds its memory by rejecting proposals. A follower cannot reject entries,
+    /// so it also evicts durable entries that it has not applied yet.
     /// </remarks>
     private void Settle()
     {

@@ -1,8 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Connection events from the transport, which the paper does not use. A follower that loses its connection to the
-/// leader starts a fast election, without waiting for the timeout. A leader pauses replication to a disconnected peer.
+/// Connection events from the transport, an addition to the paper that speeds up elections and replication. A follower
+/// that loses its connection to the leader starts a "fast election": it campaigns without waiting for the election
+/// timeout. A leader pauses replication to a disconnected peer.
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -19,7 +20,10 @@ public sealed partial class RaftNode
     /// <summary>The tick at which this replica became a pre-candidate.</summary>
     private ulong _preVoteStartedAt;
 
-    /// <summary>The leader or candidate that last reset the election timer, until its connection breaks.</summary>
+    /// <summary>
+    /// The leader or candidate that last reset the election timer; null once its connection has broken. While it is
+    /// set, the election timeout is extended by <c>RaftOptions.ConnectedGraceTicks</c>.
+    /// </summary>
     private NodeId? _awaited;
 
     private int GraceTicksOf(NodeId? node) =>
@@ -51,14 +55,15 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Treats a partly received large message as activity of its sender. This applies only if a message from the sender
-    /// is overdue, so a fast link is unaffected.
+    /// Treats a partly received large message as a sign that its sender is alive, and postpones timeouts. This applies
+    /// only if the sender has been silent for a heartbeat interval, so a fast link is unaffected.
     /// </summary>
     private void OnReceiveProgress(NodeId from)
     {
         if (FindPeer(from) is not { IsUnconnected: false })
         {
-            return; // The peer may have exited: its kernel still delivers buffered data.
+            // Data from a disconnected peer proves nothing: its kernel still delivers buffered data after it exits.
+            return;
         }
 
         if (_lead?.Find(from) is { } peer && _now - peer.LastContactAt >= (ulong)_options.HeartbeatTicks)

@@ -22,8 +22,9 @@ public sealed partial class RaftNode
         _mayVote && IsElectable && !_membership.IsLearnerNext(_options.Node) && !IsRemoved && _installing is null;
 
     /// <summary>
-    /// Whether the membership lets this node campaign. A voter whose removal is uncommitted may be the only one whose
-    /// log can win, so it still campaigns, without counting its own vote (thesis §4.2.2).
+    /// Whether the membership lets this node campaign. A voter whose removal is not yet committed still campaigns,
+    /// without counting its own vote, because it may be the only node whose log is up to date enough to win (thesis
+    /// §4.2.2).
     /// </summary>
     private bool IsElectable =>
         _membership.IsVoter(_options.Node) || (_memberships.IsChanging && _memberships.IsVoterInAny(_options.Node));
@@ -44,7 +45,8 @@ public sealed partial class RaftNode
         RetryFollowerReads();
         if (_role == Role.Candidate && !_ownVoteCounts)
         {
-            return; // Wait for the vote to be durable, or a slow disk would cause endless campaigns.
+            // Do not time out before this node's own vote is durable, or a slow disk would cause endless campaigns.
+            return;
         }
 
         var isFastElectionDue = _fastElectionTicks == 1;
@@ -161,7 +163,8 @@ public sealed partial class RaftNode
     /// </summary>
     private void Campaign(string reason, bool isTransfer)
     {
-        // Votes take as long as the pre-votes did; an earlier retry would abandon a campaign that is being won.
+        // Expect the votes to take as long as the pre-votes did. The retry scheduled below waits twice that long, so
+        // that it does not abandon a campaign that is about to succeed.
         var preVoteTicks = (int)Math.Min(_now - _preVoteStartedAt, (ulong)_options.ElectionTicks);
         _term = _term.Next;
         _votedFor = _options.Node;
@@ -215,21 +218,26 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>
+    /// Handles a request for a vote or a pre-vote. A node that has a live leader rejects both, except during a
+    /// leadership transfer.
+    /// </summary>
     private void OnRequestVote(RequestVote request)
     {
         if (request.From == _leader && request.Term >= _term)
         {
-            SetLeader(null); // A leader does not campaign: it lost its role, perhaps by a restart.
+            SetLeader(null); // A leader does not campaign, so the sender is no longer leader. It may have restarted.
         }
 
         if (!request.IsTransfer && HasLiveLeader(request))
         {
-            // Thesis §4.2.3: otherwise a replica that is cut off from the leader would depose it repeatedly.
+            // Reject the candidate while there is a live leader (thesis §4.2.3). Otherwise a replica that is cut off
+            // from the leader would depose it repeatedly.
             Refuse(request);
             if (_lead is null && request.LastEntry.Index < _memberships.CommittedIndex)
             {
-                // Send the current addresses: if the candidate and the leader have both moved, they cannot find each
-                // other.
+                // The candidate's log lacks the committed membership, so send it the members' current addresses. If the
+                // candidate and the leader have both changed their address, they cannot otherwise find each other.
                 SendNotice(request.From, _memberships.CommittedIndex, _memberships.Committed);
             }
 
@@ -254,12 +262,16 @@ public sealed partial class RaftNode
             return _role == Role.Leader;
         }
 
-        // Fast election: the leader counts as lost if this node's connection to it broke too. A pre-vote must name the
-        // same leader. The real vote names none, so this node's connection alone decides.
+        // For a fast election, treat the leader as lost if this node's connection to it has broken too. A pre-vote
+        // request must also name that same leader as lost. A real vote request names no leader, so only this node's
+        // connection is checked.
         var isLost = FindPeer(leader) is { IsLinkLost: true } && (!request.IsPreVote || request.LostLeader == leader);
         return !isLost && _electionElapsed - GraceTicksOf(_awaited) < _options.ElectionTicks;
     }
 
+    /// <summary>
+    /// Replies whether this node would vote for the candidate, without changing its own term or vote (thesis §9.6).
+    /// </summary>
     private void OnPreVote(RequestVote request)
     {
         var isOpen = request.Term > _term || (request.Term == _term && (_votedFor is null || _votedFor == request.From));
@@ -279,9 +291,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Breaks the tie between simultaneous pre-candidates, which would otherwise grant each other's pre-vote and split
-    /// the vote. The more up-to-date log wins, then the larger id. Outside a fast election this lasts only one
-    /// heartbeat interval, so that a node whose messages are lost cannot block another forever.
+    /// Whether this node, itself a pre-candidate, rejects a rival's pre-vote. Without this tie-break, both would grant
+    /// each other's pre-vote and then split the vote. The more up-to-date log wins, then the larger id. Outside a fast
+    /// election the tie-break applies only in the first heartbeat interval of a pre-vote, so that a node whose own
+    /// messages are lost cannot block its rival forever.
     /// </summary>
     private bool WinsTieAgainst(RequestVote request) =>
         _role == Role.PreCandidate
@@ -291,6 +304,10 @@ public sealed partial class RaftNode
             ? _options.Node.CompareTo(request.From) > 0
             : _log.Last.IsAtLeastAsUpToDateAs(request.LastEntry));
 
+    /// <summary>
+    /// Grants at most one vote per term, and only to a candidate whose log is up to date (paper Fig. 2, RequestVote).
+    /// The reply is sent once the vote is durable.
+    /// </summary>
     private void OnVote(RequestVote request)
     {
         if (request.Term > _term)
@@ -311,23 +328,24 @@ public sealed partial class RaftNode
             SaveHardState();
         }
 
-        ResetElectionTimer(); // Paper §5.2: granting a vote gives the candidate time.
+        ResetElectionTimer(); // Granting a vote restarts the timer, to give the candidate time to win (paper §5.2).
         _awaited = request.From;
         _effects.AddSendAfterSync(new VoteReply(_options.Group, _options.Node, request.From, _term, IsPreVote: false, Granted: true));
     }
 
     /// <summary>
-    /// Whether both nodes are eligible and the candidate's log is up to date (paper §5.4.1). Membership is not checked,
-    /// because the candidate's may be newer (thesis §4.1), and it asks only its own voters.
+    /// Whether this node may vote, the candidate has not lost data, and the candidate's log is up to date (paper
+    /// §5.4.1). Membership is not checked: the candidate's may be newer than this node's (thesis §4.1), and a candidate
+    /// asks only the nodes that are voters in its own membership.
     /// </summary>
     private bool CanVoteFor(RequestVote request) =>
         _mayVote && IsTrusted(request)
         && request.LastEntry.IsAtLeastAsUpToDateAs(_log.Last);
 
     /// <summary>
-    /// Whether the candidate's log can be trusted. After its data directory was replaced, it may lack entries that it
-    /// had acknowledged. It is trusted again once its own membership records its current incarnation, which proves its
-    /// readmission.
+    /// Whether the candidate's log can be trusted. A candidate whose data directory was replaced may lack entries that
+    /// it had acknowledged. It is trusted again once the membership in its own log records its current incarnation (the
+    /// id of its data directory), which proves that a leader has readmitted it as a voter.
     /// </summary>
     private bool IsTrusted(RequestVote request)
     {
@@ -383,6 +401,10 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>
+    /// Tallies the votes. Winning a pre-vote starts the real election, winning that makes this node the leader, and
+    /// losing either makes it a follower.
+    /// </summary>
     private void Count()
     {
         var incoming = new VoteCount(_membership.Voters.Length, 0, 0);

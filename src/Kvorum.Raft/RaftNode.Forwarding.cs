@@ -9,7 +9,10 @@ public sealed partial class RaftNode
     /// <summary>Payload bytes in one <see cref="ForwardProposals"/>, unless a single command is larger.</summary>
     internal const int ForwardBytesMax = 1024 * 1024;
 
-    /// <summary>The forwarded proposals seen in this process's last term as leader, kept after it steps down.</summary>
+    /// <summary>
+    /// The forwarded proposals that this process received in its last term as leader. They are kept after it steps
+    /// down, to detect late duplicates.
+    /// </summary>
     private SeenForwards? _formerForwards;
 
     /// <summary>
@@ -54,8 +57,9 @@ public sealed partial class RaftNode
             bytes += command.Length;
         }
 
-        // An oversized batch is accepted when nothing else is pending, since it would otherwise never fit.
-        // The last eighth is reserved for small commands, so that large values cannot crowd out lease renewals.
+        // Limit the bytes that are not yet both applied and durable. A batch above the limit is accepted if nothing
+        // else is pending, since it would otherwise never fit. The last eighth of the limit is reserved for small
+        // commands, so that large values cannot crowd out lease renewals.
         var isSmall = bytes <= commands.Length * (long)Propose.SmallCommandBytes;
         var bytesMax = _options.UncommittedBytesMax - (isSmall ? 0 : _options.UncommittedBytesMax / 8);
         var isOver = lead.UnsettledBytes > 0 && lead.UnsettledBytes + bytes > bytesMax;
@@ -100,9 +104,10 @@ public sealed partial class RaftNode
         return count;
     }
 
+    /// <summary>Appends the commands that a follower forwarded, or replies that they were not proposed.</summary>
     /// <remarks>
-    /// The reply is queued here, before the entries are sent at the end of the step. So the follower learns which
-    /// entries are its proposals before it can apply them.
+    /// The reply is queued here, before the entries are sent at the end of the step. The follower therefore learns
+    /// which entries hold its proposals before it can apply them.
     /// </remarks>
     private void OnForwardProposals(ForwardProposals forward, bool hasSpace)
     {
@@ -117,9 +122,9 @@ public sealed partial class RaftNode
         }
         else if (forward.Term == _term && _votedFor != _options.Node)
         {
-            // Only a node that was never leader of the sender's term may reply that nothing was proposed. A former
-            // leader may have accepted a duplicate, even before a restart; the sender then waits for the change of
-            // leader.
+            // Reply that nothing was proposed, which is certain only if this node was never leader of the sender's
+            // term. A former leader may have accepted an earlier copy of this message, even before a restart. If it
+            // cannot rule that out, it stays silent, and the sender waits until the leader changes.
             Reply(forward, null);
         }
         else if (forward.Term == _lastLedTerm && _formerForwards?.IsFirst(forward) == true)

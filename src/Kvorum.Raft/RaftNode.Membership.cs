@@ -36,14 +36,15 @@ public sealed partial class RaftNode
     /// <summary>The newest membership known to be committed.</summary>
     public Membership CommittedMembership => _memberships.Committed;
 
-    /// <summary>A change of the membership is not committed yet, or voters are still changing.</summary>
+    /// <summary>Whether the newest membership is uncommitted or joint, so that a change is still in progress.</summary>
     public bool IsChanging => _memberships.IsChanging || _membership.IsJoint;
 
-    /// <summary>This node was removed from the cluster and knows it; it never campaigns again.</summary>
+    /// <summary>Whether this node knows that it was removed from the cluster. It then never campaigns again.</summary>
     public bool IsRemoved => _hasRemovalNotice || _memberships.Committed.WasRemoved(_options.Node);
 
     /// <summary>
-    /// Whether this node may vote, which requires that its current incarnation is the one that the cluster trusts.
+    /// Whether this node may vote. It may not if its data directory was replaced or has lost entries, until the leader
+    /// has promoted it again.
     /// </summary>
     public bool MayVote => _mayVote;
 
@@ -121,9 +122,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether this node can be sure that it has not executed the request before. That requires that this process was
-    /// leader of the request's term and has not evicted its reply. Otherwise it sends no reply, and the sender
-    /// eventually reports an unknown outcome.
+    /// Whether this node can be sure that it has not executed the request before. It is sure only if this process was
+    /// leader of the request's term and the reply cannot have been evicted from the cache. Otherwise no reply is sent,
+    /// and the sender eventually reports an unknown outcome.
     /// </summary>
     private bool MayReply(Message request, ulong requestId) =>
         request.Term == _lastLedTerm && !_forwards.MayBeEvicted(request.From, requestId);
@@ -143,7 +144,8 @@ public sealed partial class RaftNode
             return (AdminResult.Busy, EntryId.Start, why);
         }
 
-        // For a learner that keeps up, entries in flight do not count as lag, however long the round trip is.
+        // Treat a learner that keeps up as having no lag. On a link with a long round trip, the entries in flight could
+        // otherwise exceed the lag limit for a promotion.
         var last = lead.Find(change.Node) is { TimelyRounds: >= PromotionRounds } learner
             ? learner.Match
             : _log.Last.Index;
@@ -162,8 +164,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether a change may start: the previous one and an entry of the current term must be committed. Otherwise two
-    /// leaders could create memberships with disjoint majorities (thesis §4.1, and the correction of 2015).
+    /// Whether a membership change may start: the previous change and an entry of the current term must be committed.
+    /// Otherwise two leaders could create memberships with disjoint majorities (thesis §4.1, and Ongaro's correction of
+    /// 2015).
     /// </summary>
     private bool CanChange(LeaderState lead) =>
         !_memberships.IsChanging && _commit >= lead.TermStart;
@@ -217,7 +220,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// False if the node is known to have lost data and has not yet returned with a new, intact incarnation.
+    /// Whether the learner may be promoted. It may not if it is known to have lost data and has not yet reconnected
+    /// with a new incarnation (the id of its data directory).
     /// </summary>
     private bool CanBePromoted(NodeId node) =>
         FindStanding(node) is not { } standing
@@ -359,8 +363,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Recomputes which nodes may vote. A node must have the incarnation that the membership records for it. A voter of
-    /// the initial cluster has none recorded, and must have the incarnation that was seen first.
+    /// Recomputes which nodes may vote. A node's incarnation (the id of its data directory) must be the one that the
+    /// membership records for it. The membership records none for a voter of the initial cluster, which must instead
+    /// still have the incarnation with which it was first seen.
     /// </summary>
     private void UpdateEligibility()
     {
@@ -375,15 +380,16 @@ public sealed partial class RaftNode
                 && (judged.IsVoid || !judged.MayVote || judged.Incarnation != 0);
         }
 
-        // Search all memberships, because committing this node's removal may need its vote. A promotion records the
-        // incarnation, so a joining node that is listed as a voter without one is an initial voter that lost its data.
-        // A learner may vote, because it may have been promoted by an entry that it has not received yet.
+        // Decide whether this node may vote. Look for its record in all memberships, because its vote may be needed to
+        // commit its own removal. If the record has no incarnation, a node that joined the cluster may vote only as a
+        // learner, which may have been promoted by an entry that it has not received yet. Every promotion records the
+        // incarnation, so a joined node that is listed as a voter without one is an initial voter that lost its data.
         var mine = _memberships.Find(_options.Node)?.Incarnation ?? 0;
         var mayBeUnnamed = !_options.IsJoining || _membership.IsLearner(_options.Node);
         _mayVote = mine == 0 ? _ownMayVote && mayBeUnnamed : mine == _incarnation;
 
-        // Keep reporting the incarnation that lost entries until the new one is promoted. The first report may have
-        // been lost, and the new incarnation alone does not show the leader that data is missing.
+        // Keep reporting the loss of the log's tail until this node is promoted under its new incarnation. The first
+        // report may not have arrived, and the new incarnation alone does not show the leader that data is missing.
         _hasLostTail &= mine == 0 || mine != _incarnation;
     }
 
@@ -433,15 +439,16 @@ public sealed partial class RaftNode
             progress.Forget();
             if (_membership.IsLearner(standing.Peer))
             {
-                // Probe with the last entry, since no new one may follow. A voter gets the entry that demotes it.
+                // Probe the learner with the last entry, because no new entry may follow that would reveal where its
+                // log ends. A voter needs no such probe: it is sent the entry that demotes it.
                 progress.BecomeProbe(LogIndex.Min(progress.Next, _log.Last.Index));
             }
         }
     }
 
     /// <summary>
-    /// A catch-up round replicates what the log held at its start. A learner keeps up while each round takes less than
-    /// an election timeout (thesis §4.2.1).
+    /// Counts a learner's consecutive timely catch-up rounds (thesis §4.2.1). A round replicates the entries that the
+    /// log held when the round started, and is timely if it takes less than an election timeout.
     /// </summary>
     private void CountRound(PeerProgress peer)
     {
@@ -465,7 +472,9 @@ public sealed partial class RaftNode
     {
         if (lead.Transferee is { } under)
         {
-            lead.IsTransferToAnybody |= to is null; // A leader that is shutting down requests a transfer only once.
+            // Let the running transfer switch to another voter, because a leader that is shutting down will not ask
+            // again.
+            lead.IsTransferToAnybody |= to is null;
             return (AdminResult.Busy, $"leadership is being handed to node {under}.");
         }
 
@@ -492,8 +501,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Replaces an unresponsive transferee if the transfer has no fixed target. The deadline is not extended, because
-    /// writes are blocked until then. If both voters campaign, the election decides.
+    /// Chooses another transferee if the current one is unresponsive and the transfer has no fixed target. The
+    /// transfer's deadline is not extended, because writes are blocked until it ends. If both the old and the new
+    /// transferee campaign, the election decides between them.
     /// </summary>
     private void ReplaceSilentTransferee(LeaderState lead)
     {
@@ -528,7 +538,10 @@ public sealed partial class RaftNode
     private bool IsAnswering(PeerProgress peer) =>
         !peer.Peer.IsUnconnected && _now - peer.LastContactAt < (ulong)(SilentHeartbeatsMax * _options.HeartbeatTicks);
 
-    /// <summary>The largest value a majority has reached, of both sets in a joint membership.</summary>
+    /// <summary>
+    /// Returns the largest value, such as a match index, that a majority of the voters has reached. A joint membership
+    /// needs a majority of both the old and the new voters.
+    /// </summary>
     private ulong ReachedByVoters(LeaderState lead, ulong own, Func<PeerProgress, ulong> valueOf)
     {
         Span<ulong> incoming = stackalloc ulong[Membership.NodesMax + 1];

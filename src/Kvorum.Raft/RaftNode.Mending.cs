@@ -1,9 +1,9 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// The serving side of log repair, which is not in the paper: sends entries to a peer whose log is corrupt (see
-/// <see cref="LogMender"/>). All logs that contain the requested entry are identical up to it, so role, term and commit
-/// index do not matter.
+/// Log repair, which is not in the paper: this part sends entries to a peer whose log is corrupt. The peer runs
+/// <see cref="LogMender"/>, which requests the entries that precede an intact entry. All logs that contain that entry
+/// are identical up to it (paper §5.3), so this node responds whatever its role, term and commit index.
 /// </summary>
 public sealed partial class RaftNode
 {
@@ -11,7 +11,7 @@ public sealed partial class RaftNode
     {
         if (FindPeer(request.From) is not { IsReadingForRepair: false } peer)
         {
-            return; // The peer will retry.
+            return; // The sender is not a member, or a disk read for it is already running. It will retry.
         }
 
         var result = ResultOf(request.Before);
@@ -46,8 +46,8 @@ public sealed partial class RaftNode
             peer.IsReadingForRepair = false;
         }
 
-        // The log may have been truncated or its tail replaced during the read, which may also go past the requested
-        // range.
+        // Send only the entries that are in the requested range and still in the log. The read may have gone past the
+        // range, and meanwhile the log may have been compacted or its tail replaced.
         var entries = fetched.Entries.Span;
         var count = 0;
         while (count < Math.Min(entries.Length, _options.AppendEntriesMax)

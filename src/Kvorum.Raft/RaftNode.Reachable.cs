@@ -13,8 +13,8 @@ public sealed partial class RaftNode
     private readonly List<DepartingPeer> _departingPeers = [];
 
     /// <summary>
-    /// Candidates that the membership lacks or lists with different addresses. The list is limited to the maximum size
-    /// of a group.
+    /// The addresses that candidates sent in their vote requests, if the membership lacks the candidate or lists other
+    /// addresses for it. The list holds at most <c>Membership.NodesMax</c> records.
     /// </summary>
     private readonly List<MemberRecord> _candidates = [];
 
@@ -55,8 +55,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Once a leader is known, reverts the other members to their addresses in the log. A losing candidate's address
-    /// may come from an entry that is now truncated, and would leave it unreachable.
+    /// Once a leader is known, discards the addresses that the other members announced as candidates and uses those in
+    /// the log again. A losing candidate may have taken its address from an entry that has since been overwritten, and
+    /// would be unreachable at that address.
     /// </summary>
     private void RevertToLoggedAddresses(NodeId leader)
     {
@@ -79,7 +80,8 @@ public sealed partial class RaftNode
 
         foreach (var member in _memberships.Committed.Members)
         {
-            AddMissing(nodes, member); // A leader needs replies to commit its own removal.
+            // Stay connected until a removal is committed: a leader needs replies to commit its own removal.
+            AddMissing(nodes, member);
         }
 
         foreach (var departing in _departingPeers)
@@ -110,9 +112,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Returns the member with the address to use. A leader keeps the old address until the change is committed, since
-    /// that may need the member's acknowledgement. Other nodes use the newest address, because only a leader that has
-    /// committed in its term knows exactly which entries are committed.
+    /// Returns the member's record with the address to connect to. A leader keeps using the old address until the
+    /// change of address is committed, since the commit may need that member's acknowledgement. Other nodes use the
+    /// newest address, because only a leader that has committed an entry of its term knows exactly which entries are
+    /// committed.
     /// </summary>
     private MemberRecord WithAddress(MemberRecord member) =>
         _lead is { } lead && _commit >= lead.TermStart && _memberships.Committed.Find(member.Node) is { } settled

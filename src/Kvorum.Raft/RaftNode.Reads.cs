@@ -8,8 +8,9 @@ namespace Kvorum.Raft;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// The most read rounds in flight. With only one, a new read would wait for a round that it cannot join. Many more
-    /// would only spread the same reads over more messages.
+    /// The most read rounds (heartbeat rounds that confirm leadership) in flight. A read cannot join a round that has
+    /// already started, so with only one it would first have to wait for that round to end. Many more rounds would only
+    /// spread the same reads over more messages.
     /// </summary>
     internal const int ReadRoundsMax = 4;
 
@@ -74,7 +75,7 @@ public sealed partial class RaftNode
         lead.ReadsWaiting++;
     }
 
-    /// <summary>Begins a round for all reads that came since the last one.</summary>
+    /// <summary>Starts one heartbeat round that confirms leadership for all reads since the previous round.</summary>
     private void StartReadRounds(LeaderState lead)
     {
         // Until an entry of its own term is committed a leader does not know what is committed (thesis §6.4, step 1).
@@ -84,8 +85,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        // Spread the rounds over the round-trip time. After a burst of rounds, the next read would wait a full round
-        // trip to start.
+        // Space the rounds evenly over the round-trip time. If all allowed rounds started at once, the next read would
+        // have to wait a full round trip before its round could start.
         if (lead.Rounds.Count > 0 && _now - lead.RoundStartedAt < lead.RoundTicks / ReadRoundsMax)
         {
             return;
@@ -159,8 +160,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Completes the requested read. An accepted read index also completes all earlier reads, for which it is valid
-    /// too.
+    /// Completes the read that the leader replied to. If the leader accepted it, all earlier pending reads are
+    /// completed too, because the same read index is valid for them.
     /// </summary>
     private void OnReadIndexReply(ReadIndexReply reply)
     {
@@ -192,8 +193,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Expires old read index requests and resends the newest, in case a message was lost. The request keeps its id,
-    /// because the reply may just be slow: it takes two round trips, each of up to an election timeout.
+    /// Fails read index requests after two election timeouts, and resends the newest request in case a message was
+    /// lost. The resent request keeps its id, because the reply may just be slow: it needs two round trips, each of
+    /// which may take up to an election timeout.
     /// </summary>
     private void RetryFollowerReads()
     {

@@ -42,8 +42,9 @@ public sealed partial class RaftNode
         // committed.
         FinishTransfer(lead);
 
-        // While entries are pending, the next append carries the commit index. Otherwise it would wait for the next
-        // tick.
+        // Send the commit index in a heartbeat of its own if the peer's clients are waiting for it. For a peer that
+        // only has watchers, do so only when everything is committed. In all other cases the next append or tick
+        // carries it.
         var isLast = _commit == _log.Last.Index;
         foreach (var peer in lead.Peers)
         {
@@ -106,7 +107,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Sends what the peer's state and window allow.</summary>
+    /// <summary>
+    /// Sends the peer its next entries, as far as its in-flight window allows. Entries that are not in memory are first
+    /// read from disk, and a peer that needs compacted entries is offered the snapshot.
+    /// </summary>
     private void SendEntries(PeerProgress peer)
     {
         while (peer.Next <= _log.Last.Index && peer.CanSend)
@@ -146,7 +150,8 @@ public sealed partial class RaftNode
     {
         var messages = peer.State == ProgressState.Probe ? 1 : FetchedMessages;
 
-        // Read only as much as the window allows, since the rest would be read again. The minimum prevents tiny reads.
+        // Read only as much as fits the peer's in-flight window, since the rest would have to be read again. The
+        // minimum prevents tiny reads.
         var freeBytes = Math.Max(peer.Inflight.FreeBytes, LinkWindow.BytesMin);
         var bytes = (int)Math.Min(messages * _options.AppendBytesMax, freeBytes);
         peer.IsFetching = true;
@@ -163,8 +168,8 @@ public sealed partial class RaftNode
         peer.IsFetching = false;
         if (fetched.Entries.IsEmpty)
         {
-            // If the entries were truncated meanwhile, send the snapshot. Otherwise retry after a later heartbeat
-            // reply.
+            // The disk returned no entries. If they were compacted meanwhile, send the snapshot. Otherwise pause, and
+            // retry after a later heartbeat reply.
             peer.IsPaused = true;
             peer.LastProgressAt = _now;
             if (_snapshot is { } snapshot && snapshot.LastIncluded.Index >= peer.Next && peer.State != ProgressState.Snapshot)
@@ -189,7 +194,7 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>How many fetched entries fit one message; 0 when they are not the peer's next ones any more.</summary>
+    /// <summary>Returns how many fetched entries fit one message, or 0 if the peer needs other entries next.</summary>
     /// <remarks>
     /// Each entry is checked by index and term (paper §5.3), because the disk may still hold a tail that has been
     /// replaced.
@@ -216,6 +221,10 @@ public sealed partial class RaftNode
         return count;
     }
 
+    /// <summary>
+    /// Checks that the entries continue this log, appends them and advances the commit index (paper Fig. 2,
+    /// AppendEntries). New entries are acknowledged only once they are durable.
+    /// </summary>
     private void OnAppendEntries(AppendEntries append)
     {
         OnLeaderContact(append.From);
@@ -317,6 +326,10 @@ public sealed partial class RaftNode
         OnMembershipChanged();
     }
 
+    /// <summary>
+    /// Advances the peer's match index after an accepted append, or lowers its next index after a rejected one (paper
+    /// Fig. 2, leaders).
+    /// </summary>
     private void OnAppendReply(AppendReply reply)
     {
         if (_lead is not { } lead || lead.Find(reply.From) is not { } peer)
@@ -335,7 +348,7 @@ public sealed partial class RaftNode
         lead.MayCommit |= peer.Acknowledge(reply.Match, _now);
         if (peer.State == ProgressState.Probe)
         {
-            peer.BecomeReplicate(); // The logs agree at least up to the match.
+            peer.BecomeReplicate(); // The probe succeeded: the logs agree up to the match index.
         }
         else if (peer.State == ProgressState.Snapshot && peer.Match >= _log.Start.Index && peer.Match > LogIndex.Zero)
         {
@@ -372,7 +385,7 @@ public sealed partial class RaftNode
         switch (peer.State)
         {
             case ProgressState.Replicate when reply.Match > peer.Match:
-                peer.BecomeProbe(peer.Match.Next); // A message was lost, so the later ones were rejected.
+                peer.BecomeProbe(peer.Match.Next); // An append was lost, so the peer rejects the ones after it.
                 break;
             case ProgressState.Probe when reply.Match == peer.Next.Previous:
                 var refused = peer.Next;
@@ -410,17 +423,17 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Handles the discovery that this node lost durable entries. A heartbeat's commit index never exceeds what this
-    /// node acknowledged, so if that entry is missing, the last record was corrupted or the disk was restored from an
-    /// older copy. A vote may be lost too, so the node stops voting until it is readmitted. Its remaining log must pass
-    /// the leader's consistency check again.
+    /// Handles the discovery that this node has lost durable entries. A heartbeat's commit index never exceeds what
+    /// this node acknowledged. If that entry is missing, the log's last record was corrupted or the disk was restored
+    /// from an older copy. The node may have forgotten a vote too, so it stops voting until the leader promotes it
+    /// again. Its reply makes the leader repeat the consistency check on the remaining log.
     /// </summary>
     private void OnTailLost(Heartbeat heartbeat)
     {
         if (!_hasLostTail)
         {
-            // The host reacts to the event by generating a new incarnation, under which this node can be promoted
-            // again.
+            // The host reacts to the TailLost event by giving the data directory a new incarnation (id), under which
+            // the leader can promote this node again.
             _hasLostTail = true;
             _lostIncarnation = _incarnation;
             _ownMayVote = false;

@@ -16,8 +16,8 @@ public sealed partial class RaftNode
     private const long LaggardBytesMax = 1024L * 1024 * 1024;
 
     /// <summary>
-    /// After a transfer is interrupted, the leader retains the log for one election timeout per this many bytes of the
-    /// snapshot.
+    /// If a peer falls silent during a snapshot transfer, the leader retains the log for it for one election timeout
+    /// per this many bytes of the snapshot.
     /// </summary>
     private const ulong BytesPerTimeoutAwaited = 4 << 20;
 
@@ -25,13 +25,16 @@ public sealed partial class RaftNode
 
     private SnapshotDescriptor? _snapshot;
 
-    /// <summary>The transfer this replica receives; another leader or another snapshot replaces it.</summary>
+    /// <summary>
+    /// The snapshot that this replica is receiving, and its sender. A chunk from another leader or of another snapshot
+    /// starts a new transfer.
+    /// </summary>
     private (NodeId Leader, SnapshotDescriptor Snapshot)? _incoming;
 
     /// <summary>
     /// The snapshot whose chunks the host is storing. Any chunk, even an empty probe, may complete the file and make
-    /// the host install it. So until the host has responded to all of them, this replica applies no entries, does not
-    /// campaign, and accepts no other transfer.
+    /// the host install it. Until the host has reported on every chunk, this replica therefore applies no entries, does
+    /// not campaign, and accepts no other transfer.
     /// </summary>
     private SnapshotDescriptor? _installing;
 
@@ -43,8 +46,8 @@ public sealed partial class RaftNode
         var last = taken.Snapshot.LastIncluded;
         if (_snapshot is { } old && last.Index < old.LastIncluded.Index)
         {
-            // A snapshot from the leader is newer. One with an equal index is accepted, since it has replaced the old
-            // file.
+            // Ignore this snapshot: a newer one has arrived from the leader. A snapshot with the same index as the
+            // current one is not ignored, since its file has replaced the old file.
             return;
         }
 
@@ -78,7 +81,8 @@ public sealed partial class RaftNode
             if (IsAwaited(peer) && needed >= _log.Start.Index && needed < upTo)
             {
                 kept = LogIndex.Min(kept, needed);
-                // The new snapshot may have no body, so also consider the size of the one that was sent.
+                // The new snapshot may be tiny, if the engine stores the state in its own files. So also base the limit
+                // on the size of the snapshot that was sent to the peer.
                 snapshotBytes = Math.Max(snapshotBytes, (long)peer.SnapshotBytes);
             }
         }
@@ -88,8 +92,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether the peer responded recently enough to retain the log for it. A larger transfer gets more time, because
-    /// it costs more to repeat and the peer may take longer to restart.
+    /// Whether the peer responded recently enough for the leader to retain the log for it. A peer that is receiving a
+    /// larger snapshot gets more time, because that transfer is more expensive to repeat and the peer may take longer
+    /// to restart.
     /// </summary>
     private bool IsAwaited(PeerProgress peer) => _now - peer.LastContactAt < (ulong)_options.ElectionTicks
         * Math.Clamp((peer.Snapshot?.Length ?? 0) / BytesPerTimeoutAwaited, 1, TimeoutsAwaitedMax);
@@ -109,7 +114,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Probes the peer for its offset with an empty chunk, at the start of a transfer and after a possible loss.
+    /// Sends an empty chunk, which asks the peer how much of the snapshot it has stored. This is done at the start of a
+    /// transfer and whenever chunks may have been lost.
     /// </summary>
     private void ProbeSnapshotOffset(PeerProgress peer)
     {
@@ -256,7 +262,7 @@ public sealed partial class RaftNode
             _chunksAtHost--;
             if (_chunksAtHost == 0)
             {
-                _installing = null; // The file is incomplete, or its checksum did not match.
+                _installing = null; // Nothing was installed: the file is incomplete, or its checksum did not match.
             }
         }
 

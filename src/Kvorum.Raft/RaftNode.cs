@@ -82,7 +82,7 @@ public sealed partial class RaftNode
 
     public LogIndex CommitIndex => _commit;
 
-    /// <summary>A snapshot that will replace this node's state is being received or installed.</summary>
+    /// <summary>Whether a snapshot that will replace this node's state is being received or installed.</summary>
     public bool IsReceivingSnapshot => _installing is not null || _incoming?.Snapshot.LastIncluded.Index > _commit;
 
     public EntryId LastEntry => _log.Last;
@@ -90,7 +90,7 @@ public sealed partial class RaftNode
     /// <summary>The entry just before the first in the log.</summary>
     public EntryId LogStart => _log.Start;
 
-    /// <summary>Encoded bytes of the entries that this replica started with.</summary>
+    /// <summary>The encoded size of the log entries that this replica recovered at startup, in bytes.</summary>
     public long RecoveredLogBytes { get; }
 
     /// <summary>The last index that the host has reported as applied.</summary>
@@ -100,21 +100,27 @@ public sealed partial class RaftNode
     public LogIndex DurableIndex => _writes.Durable;
 
     /// <summary>
-    /// The last entry that a follower has received, or that a leader has sent to a quorum. Entries that fill a peer's
-    /// window count only once they are acknowledged.
+    /// On a follower, the last index received. On a leader, the last index that has been sent to a quorum; for a peer
+    /// whose in-flight window is full, only acknowledged entries count as sent.
     /// </summary>
     public LogIndex SentIndex => _lead is { } lead
         ? new LogIndex(ReachedByVoters(
             lead, _log.Last.Index.Value, static peer => (peer.Inflight.IsFull ? peer.Match : peer.Next.Previous).Value))
         : _log.Last.Index;
 
-    /// <summary>The last <see cref="CommitInterest"/>.</summary>
+    /// <summary>
+    /// Whether a client of this node waits for other nodes' writes, as the host last reported with
+    /// <see cref="CommitInterest"/>.
+    /// </summary>
     public bool AwaitsCommits { get; private set; } = true;
 
     /// <summary>Whether this replica is the leader and is transferring leadership.</summary>
     public bool IsTransferring => _lead?.Transferee is not null;
 
-    /// <summary>Payload bytes that this leader has not yet both applied and made durable; 0 on others.</summary>
+    /// <summary>
+    /// The payload bytes of the entries that this leader has not yet both applied and made durable; 0 if this replica
+    /// is not the leader.
+    /// </summary>
     public long UnsettledBytes => _lead?.UnsettledBytes ?? 0;
 
     /// <summary>The candidate that this replica voted for in <see cref="Term"/>.</summary>
@@ -133,7 +139,7 @@ public sealed partial class RaftNode
             : Array.FindIndex(_peers, peer => peer.Node == node) is >= 0 and var at && ((_granted >> at) & 1) != 0);
 
     /// <summary>Gets the entry at an index after <see cref="LogStart"/> and up to <see cref="LastEntry"/>.</summary>
-    /// <returns>Whether its content is still in memory; term and index are known in any case.</returns>
+    /// <returns>Whether the entry is in memory. If not, only its term and index are filled in.</returns>
     public bool TryGetEntry(LogIndex index, out LogEntry entry)
     {
         var isInMemory = index >= _log.MemoryFirst;
@@ -144,13 +150,17 @@ public sealed partial class RaftNode
     /// <summary>Whether the log has this entry; false for entries before <see cref="LogStart"/>.</summary>
     public bool Contains(EntryId entry) => _log.Contains(entry);
 
-    /// <summary>Whether the peer's current incarnation is eligible to vote; true for an unknown node.</summary>
+    /// <summary>
+    /// Whether the peer is eligible to vote, which it is not after losing its data; true for an unknown node.
+    /// </summary>
     public bool MayVoteOf(NodeId peer) => FindPeer(peer) is not { MayVote: false };
 
     /// <summary>The leader's state; null if this replica is not the leader.</summary>
     internal LeaderState? Lead => _lead;
 
-    /// <summary>Progress of every peer as the leader sees it, by id; empty when this replica does not lead.</summary>
+    /// <summary>
+    /// The replication progress of every peer, sorted by id; empty if this replica is not the leader.
+    /// </summary>
     public IReadOnlyList<PeerStatus> Peers
     {
         get
@@ -175,7 +185,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Advances the replica by one input and returns what the host must now do.</summary>
-    /// <remarks>Reads no clock, file, socket or random source: same state and input, same effects.</remarks>
+    /// <remarks>
+    /// This method uses no clock, file, socket or external randomness, so the same state and input always produce the
+    /// same effects.
+    /// </remarks>
     public Effects Step(Input input)
     {
         var before = (_term, _commit, _handedOut);
@@ -243,6 +256,10 @@ public sealed partial class RaftNode
         }
     }
 
+    /// <summary>
+    /// Checks a peer's message for its sender and term, and passes it to its handler. A newer term makes this node a
+    /// follower (paper §5.1).
+    /// </summary>
     private void OnMessage(Message message, bool hasSpace)
     {
         if (message.Group != _options.Group || message.To != _options.Node || message.From == _options.Node)
@@ -269,7 +286,7 @@ public sealed partial class RaftNode
             case ReadIndexReply reply: EnterTerm(message); OnReadIndexReply(reply); return;
             case AdminReply reply: EnterTerm(message); OnAdminReply(reply); return;
             case MendRequest request: OnMendRequest(request); return;
-            case MendReply: return; // The repair has already finished.
+            case MendReply: return; // This is a late reply: a log repair ends before the Raft core starts.
         }
 
         if (message.Term < _term
@@ -351,7 +368,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Reads the entries once and keeps only the newest: the log may be larger than memory.</summary>
+    /// <summary>
+    /// Rebuilds the log and its memberships in one pass over the stored entries. Only the newest entries stay in
+    /// memory, because the log may be larger than memory.
+    /// </summary>
     private (RaftLog, MembershipHistory) RecoverLog(RecoveredState recovered)
     {
         var log = new RaftLog(recovered.LogStart, _options.LogBlockBits, _options.TrailingBytesMax / 16);
@@ -366,8 +386,9 @@ public sealed partial class RaftNode
             }
         }
 
-        // An installed snapshot is durable before the log is reset to it. After a crash in between, the log ends before
-        // the snapshot or disagrees with it. Nothing in it was acknowledged beyond the snapshot, so it is dropped.
+        // An installed snapshot becomes durable before the log is reset to start after it. After a crash between the
+        // two, the log ends before the snapshot or conflicts with it. Discard that log, which is safe because none of
+        // its entries beyond the snapshot was acknowledged.
         if (recovered.Snapshot is { LastIncluded: var last } && last.Index >= log.Start.Index && !log.Contains(last))
         {
             log.Reset(last);

@@ -43,7 +43,7 @@ public sealed class Effects
     public EntryId? LogStart { get; internal set; }
 
     /// <summary>
-    /// Entries to be written. The first one's index may be at or below the log's end: then it replaces the tail.
+    /// The entries to write. If the log on disk already has the first entry's index, they replace its tail from there.
     /// </summary>
     public IReadOnlyList<LogEntry> Append => Current(_append);
 
@@ -164,7 +164,7 @@ public enum ProposeResult : byte
     /// <summary>This replica is a follower and forwarded the batch to the leader.</summary>
     Forwarded = 2,
 
-    /// <summary>No leader is known; nothing was proposed and nothing kept. Safe to retry.</summary>
+    /// <summary>No leader is known or connected. Nothing was proposed or queued, so it is safe to retry.</summary>
     NoLeader = 3,
 
     /// <summary>
@@ -231,12 +231,13 @@ public readonly record struct AdminOutcome(ulong RequestId, AdminResult Result, 
 /// Read entries from <paramref name="From"/> on, up to <paramref name="BytesMax"/> bytes but at least one.
 /// </summary>
 /// <param name="Before">
-/// The entry that a <see cref="MendRequest"/> asks about, or (0, 0) if the read is not for a log repair.
+/// For a log repair, the intact entry named in the <see cref="MendRequest"/>, whose predecessors are wanted; otherwise
+/// (0, 0).
 /// </param>
 public readonly record struct FetchEntries(NodeId Peer, LogIndex From, int BytesMax, EntryId Before = default);
 
 /// <summary>Read up to <paramref name="BytesMax"/> bytes of the snapshot from <paramref name="Offset"/> on.</summary>
 public sealed record ReadChunk(NodeId Peer, SnapshotDescriptor Snapshot, ulong Offset, int BytesMax);
 
-/// <summary>Store a chunk of the snapshot the leader <paramref name="From"/> sends.</summary>
+/// <summary>Asks the host to store a snapshot chunk that the leader <paramref name="From"/> has sent.</summary>
 public sealed record WriteChunk(NodeId From, SnapshotDescriptor Snapshot, ulong Offset, ReadOnlyMemory<byte> Data);

@@ -31,7 +31,7 @@ public sealed record Receive(Message Message) : Input
 /// <summary>
 /// Proposes commands for this node's clients. <see cref="Effects.Proposed"/> holds the outcome in the same step.
 /// </summary>
-/// <param name="Commands">Payloads, 1 or more, at most <see cref="RaftOptions.ProposalsMax"/>.</param>
+/// <param name="Commands">The payloads: at least one, and at most <see cref="RaftOptions.ProposalsMax"/>.</param>
 /// <param name="RequestId">
 /// Identifies the batch in <see cref="Effects.Forwarded"/> if a follower forwards it. Ids increase and are never 0.
 /// </param>
@@ -59,8 +59,9 @@ public sealed record Persisted(WriteId Id) : Input;
 public sealed record Applied(LogIndex Index) : Input;
 
 /// <summary>
-/// Whether a client of this node, such as a watcher, waits for other nodes' writes. If not, the leader may send the
-/// commit index with the next entries or tick instead of in a separate message. Initially true.
+/// Reports whether a client of this node, such as a watcher, waits for writes made through other nodes. If none does,
+/// the leader may send the commit index with the next entries or tick instead of in a separate message. The initial
+/// value is true.
 /// </summary>
 public sealed record CommitInterest(bool AwaitsCommits) : Input;
 
@@ -72,8 +73,12 @@ public sealed record SnapshotInstalled(SnapshotDescriptor Snapshot) : Input;
 
 /// <summary>The entries asked for by <see cref="Effects.Fetches"/> were read.</summary>
 /// <param name="Peer">The node for which the entries were read.</param>
-/// <param name="Entries">Consecutive entries from the asked index on; empty when they are no longer in the log.</param>
-/// <param name="Before">As in <see cref="FetchEntries"/>.</param>
+/// <param name="Entries">
+/// Consecutive entries from the requested index on; empty if they are no longer in the log.
+/// </param>
+/// <param name="Before">
+/// The value of <c>FetchEntries.Before</c> in the request, which is set only for a log repair.
+/// </param>
 public sealed record Fetched(NodeId Peer, ReadOnlyMemory<LogEntry> Entries, EntryId Before = default) : Input;
 
 /// <summary>The chunk asked for by <see cref="Effects.ChunkReads"/> was read.</summary>
@@ -96,8 +101,8 @@ public sealed record ConnectionLost(NodeId Peer) : Input;
 public sealed record ConnectionMade(NodeId Peer) : Input;
 
 /// <summary>
-/// Another part of a large message has arrived from <paramref name="Peer"/>, whose heartbeats or responses wait behind
-/// it. That postpones timeouts, and confirms neither a read nor an entry.
+/// Another part of a large message has arrived from <paramref name="Peer"/>, whose heartbeats or responses are queued
+/// behind that message. This input only postpones timeouts: it confirms neither a read nor an entry.
 /// </summary>
 public sealed record ReceiveProgress(NodeId Peer) : Input;
 
@@ -107,15 +112,16 @@ public sealed record ReceiveProgress(NodeId Peer) : Input;
 /// log. If the input names this node as ineligible, this node neither votes nor campaigns.
 /// </summary>
 /// <param name="MayVote">
-/// Whether the peer may vote. Applies only while the membership records no incarnation for it.
+/// Whether the peer may vote. This is used only while the membership records no incarnation (id of a data directory)
+/// for the peer.
 /// </param>
 /// <param name="Incarnation">
 /// The id of the peer's current data directory, or 0 if unknown. If the membership records an incarnation, the two must
 /// match.
 /// </param>
 /// <param name="IsVoid">
-/// Whether this incarnation has lost entries that it acknowledged. It then does not count, even if the membership
-/// records it.
+/// Whether the peer's data directory has lost entries that the peer acknowledged. Its votes and acknowledgements are
+/// then ignored, even if the membership records this incarnation.
 /// </param>
 public sealed record Standing(NodeId Peer, bool MayVote, ulong Incarnation = 0, bool IsVoid = false) : Input;
 

@@ -17,15 +17,15 @@ public abstract record Message(GroupId Group, NodeId From, NodeId To, Term Term)
 /// <param name="LastEntry">The candidate's last log entry (paper §5.4.1).</param>
 /// <param name="IsPreVote">Whether this is a pre-vote, which changes neither the term nor the vote of any node.</param>
 /// <param name="LostLeader">
-/// Pre-vote only: the leader whose connection the candidate saw break; a voter that lost its own connection to the same
-/// leader may grant although its election timeout has not passed. Null for an ordinary timeout.
+/// In a pre-vote, the leader to which the candidate lost its connection; null after an ordinary timeout. A voter that
+/// has lost its own connection to that leader may grant the pre-vote before its election timeout has passed.
 /// </param>
 /// <param name="IsTransfer">
 /// Whether the election is part of a leadership transfer (thesis §3.10). Voters then consider the request even if they
 /// have a live leader.
 /// </param>
 /// <param name="Incarnation">
-/// The incarnation that the candidate's membership records for the candidate; 0 for none.
+/// The id of the candidate's data directory, as recorded in the candidate's own membership; 0 if none is recorded.
 /// </param>
 /// <param name="Candidate">
 /// The candidate's name and addresses, or null. A voter that was offline when the candidate joined needs them to reply.
@@ -53,28 +53,30 @@ public sealed record VoteReply(GroupId Group, NodeId From, NodeId To, Term Term,
 /// </summary>
 /// <param name="Previous">The entry just before <paramref name="Entries"/>; (0, 0) at the start of the log.</param>
 /// <param name="Commit">The leader's commit index when it sent the message.</param>
-/// <param name="Entries">One or more entries, indexes rising by one; empty only as a probe.</param>
+/// <param name="Entries">The entries, with consecutive indexes. A leader always sends at least one.</param>
 public sealed record AppendEntries(
     GroupId Group, NodeId From, NodeId To, Term Term, EntryId Previous, LogIndex Commit, ReadOnlyMemory<LogEntry> Entries)
     : Message(Group, From, To, Term);
 
-/// <summary>Follower → leader (paper Fig. 2, §5.3).</summary>
+/// <summary>Follower → leader: accepts or rejects an <see cref="AppendEntries"/> (paper Fig. 2, §5.3).</summary>
 /// <param name="Accepted">Whether the follower had <see cref="AppendEntries.Previous"/>.</param>
 /// <param name="Match">
-/// Accepted: the last index durable on the follower and known to equal the leader's log. Refused: the index of the
-/// refused <see cref="AppendEntries.Previous"/>.
+/// In an acceptance, the last index that is durable on the follower and known to match the leader's log. In a
+/// rejection, the index of the rejected <see cref="AppendEntries.Previous"/>.
 /// </param>
 /// <param name="Hint">
 /// In a rejection, the follower's last entry whose index and term are at most those of
 /// <see cref="AppendEntries.Previous"/>; the leader continues its search there (paper §5.3, end). In an acceptance, the
-/// follower's last entry if it has no <see cref="CommitInterest"/>, else zero; older builds send zero and ignore the
-/// field.
+/// field carries the follower's <see cref="CommitInterest"/>: zero if the follower wants new commit indexes at once,
+/// otherwise its last entry. Older builds send zero in an acceptance, and ignore the field there.
 /// </param>
 /// <param name="HasLostTail">
 /// Whether the follower has lost entries that it acknowledged in this term, up to <paramref name="Match"/>. Its log now
 /// ends at <paramref name="Hint"/>, and its earlier acknowledgements are invalid.
 /// </param>
-/// <param name="Incarnation">The incarnation that lost those entries, or 0.</param>
+/// <param name="Incarnation">
+/// The id of the data directory that lost entries, if <paramref name="HasLostTail"/> is set; otherwise 0.
+/// </param>
 public sealed record AppendReply(
     GroupId Group,
     NodeId From,
@@ -132,7 +134,7 @@ public sealed record InstallSnapshotReply(
     internal bool IsProgressReport => LastIncluded == EntryId.Start;
 }
 
-/// <summary>Follower → leader: propose these commands for my clients.</summary>
+/// <summary>Follower → leader: forwards commands from the follower's clients, for the leader to append.</summary>
 /// <param name="RequestId">Chosen by the follower, unique while its process lives.</param>
 /// <param name="Offset">
 /// The position of <paramref name="Commands"/> in the batch, since a large batch is sent in parts.
@@ -147,8 +149,13 @@ public sealed record ForwardProposals(
 /// </summary>
 /// <param name="Offset">The position in the batch of this part's first command.</param>
 /// <param name="Count">How many commands the part has.</param>
-/// <param name="Accepted">False: this node does not lead or is overloaded; nothing was proposed.</param>
-/// <param name="First">In a refusal: the sender's last entry if leadership is moving, else zero.</param>
+/// <param name="Accepted">
+/// False if the sender is not the leader, is transferring leadership or is overloaded. Nothing was proposed then.
+/// </param>
+/// <param name="First">
+/// In an acceptance, the first appended entry. In a rejection, the sender's last entry if leadership is being
+/// transferred, otherwise zero.
+/// </param>
 public sealed record ForwardReply(
     GroupId Group, NodeId From, NodeId To, Term Term, ulong RequestId, int Offset, int Count, bool Accepted, EntryId First)
     : Message(Group, From, To, Term);
@@ -213,8 +220,12 @@ public sealed record MendRequest(
     : Message(Group, From, To, Term);
 
 /// <summary>Peer → node with a corrupt log: the reply to a <see cref="MendRequest"/>.</summary>
-/// <param name="Before">The entry that was asked about; with <see cref="MendResult.Found"/> the sender has it.</param>
-/// <param name="Previous">Found: the entry just before <paramref name="Entries"/> in the sender's log.</param>
+/// <param name="Before">
+/// The entry named in the request. The sender has it if the result is <see cref="MendResult.Found"/>.
+/// </param>
+/// <param name="Previous">
+/// If the result is <c>Found</c>, the entry just before <paramref name="Entries"/> in the sender's log.
+/// </param>
 /// <param name="Entries">
 /// If found, entries that precede <paramref name="Before"/>, starting at the lowest requested index that the sender
 /// has. Empty if only <paramref name="Previous"/> is needed.

@@ -3,14 +3,16 @@ namespace Kvorum.Raft;
 /// <summary>An event for the host to log or count. The Raft core does no logging itself.</summary>
 public abstract record RaftEvent;
 
-/// <summary>The replica's role or term changed.</summary>
+/// <summary>The replica's role changed.</summary>
 public sealed record RoleChanged(Role Role, Term Term, NodeId? Leader) : RaftEvent;
 
 /// <summary>A leader became known, or was lost (null).</summary>
 public sealed record LeaderChanged(NodeId? Leader, Term Term) : RaftEvent;
 
 /// <summary>A campaign began.</summary>
-/// <param name="Reason">"timeout", "connection lost" or "transfer".</param>
+/// <param name="Reason">
+/// "timeout", "connection lost", "transfer", or "at once" for a forced election without a pre-vote.
+/// </param>
 public sealed record CampaignStarted(Term Term, bool IsPreVote, string Reason) : RaftEvent;
 
 /// <summary>
@@ -26,8 +28,10 @@ public sealed record TailReplaced(LogIndex From, LogIndex OldLast) : RaftEvent;
 /// </summary>
 public sealed record TailLost(LogIndex Acknowledged, EntryId Last) : RaftEvent;
 
-/// <summary>A peer said that its disk lost entries it had acknowledged: it must not count as a voter.</summary>
-/// <param name="Incarnation">The peer's incarnation that lost the entries; 0 if unknown.</param>
+/// <summary>
+/// A peer reported that its disk lost entries that it had acknowledged, so its votes must be ignored.
+/// </summary>
+/// <param name="Incarnation">The id of the peer's data directory that lost the entries; 0 if unknown.</param>
 public sealed record PeerTailLost(NodeId Peer, ulong Incarnation) : RaftEvent;
 
 /// <summary>A snapshot transfer to or from a peer began, or ended.</summary>
@@ -40,5 +44,5 @@ public sealed record MembershipChanged(LogIndex Index, Membership Membership) : 
 /// <summary>A membership is known to be committed.</summary>
 public sealed record MembershipCommitted(LogIndex Index, Membership Membership) : RaftEvent;
 
-/// <summary>The leader says that this node was removed from the cluster.</summary>
+/// <summary>A membership notice from a peer showed that this node was removed from the cluster.</summary>
 public sealed record RemovedFromCluster : RaftEvent;

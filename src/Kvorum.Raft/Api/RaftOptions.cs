@@ -1,7 +1,7 @@
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Settings of one replica, fixed for its life. Every limit has a unit; there is no "0 means unlimited".
+/// The settings of one replica, which cannot change while it runs. For no limit does 0 mean unlimited.
 /// </summary>
 public sealed record RaftOptions
 {
@@ -30,9 +30,9 @@ public sealed record RaftOptions
     public int HeartbeatTicks { get; init; } = 10;
 
     /// <summary>
-    /// The election timeout, in ticks. A follower campaigns after a random time of one to two timeouts without a
-    /// message from the leader. A leader steps down after one timeout without responses from a majority. Default 100 (1
-    /// s).
+    /// The election timeout, in ticks; default 100 (1 s). A follower campaigns after a random time of one to two
+    /// timeouts without a message from the leader. A leader steps down after one timeout without responses from a
+    /// majority.
     /// </summary>
     public int ElectionTicks { get; init; } = 100;
 
@@ -69,8 +69,8 @@ public sealed record RaftOptions
     public int InflightBytesMax { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
-    /// The most payload bytes a leader holds that are not committed, or committed but not yet durable and applied on
-    /// itself; more proposals are refused. Default 64 MiB.
+    /// The most payload bytes of entries that a leader has appended but not yet both applied and written to its own
+    /// disk. It rejects proposals beyond this limit. Default 64 MiB.
     /// </summary>
     public long UncommittedBytesMax { get; init; } = 64L * 1024 * 1024;
 
@@ -102,8 +102,8 @@ public sealed record RaftOptions
     public long TrailingBytesMax { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// The base-2 logarithm of the number of entries in a block of the in-memory log. The default, 9, gives 20 KB,
-    /// which stays off the large object heap. Tests use tiny blocks.
+    /// The base-2 logarithm of the number of entries in a block of the in-memory log. The default, 9, gives blocks of
+    /// 20 KB, which stay off the large object heap. Tests use tiny blocks.
     /// </summary>
     internal int LogBlockBits { get; init; } = 9;
 }
@@ -114,16 +114,21 @@ public sealed record RaftOptions
 /// The entry just before the first one in the log; (0, 0) if the log was never truncated.
 /// </param>
 /// <param name="Snapshot">
-/// The newest durable snapshot; null for none. Not newer than the last entry unless the log is empty.
+/// The newest durable snapshot, or null. If the log ends before the snapshot or conflicts with it, the replica discards
+/// the log.
 /// </param>
 /// <param name="Applied">
 /// The last index that the state machine has applied. For an in-memory engine, it is the snapshot's index.
 /// </param>
-/// <param name="Membership">The membership at <paramref name="Applied"/>; on a new directory the initial
-/// cluster.</param>
+/// <param name="Membership">
+/// The membership at <paramref name="Applied"/>. In a new data directory, it is the initial cluster.
+/// </param>
 /// <param name="Entries">All entries after <paramref name="LogStart"/> that the log holds, oldest first.</param>
-/// <param name="MayVote">False when this directory replaced an older one: see <see cref="Standing"/>.</param>
-/// <param name="NonVoters">Peers whose directory was replaced.</param>
+/// <param name="MayVote">
+/// False if this data directory replaced an older one, so that the node may have forgotten a vote (see
+/// <see cref="Standing"/>).
+/// </param>
+/// <param name="NonVoters">The nodes that may not vote because their data directory was replaced.</param>
 public sealed record RecoveredState(
     HardState HardState,
     EntryId LogStart,
@@ -135,7 +140,8 @@ public sealed record RecoveredState(
     IReadOnlyList<NodeId> NonVoters)
 {
     /// <summary>
-    /// The peers' voting eligibility, based on the incarnations that the host last recorded for them.
+    /// Whether each peer may vote, based on the incarnation (id of its data directory) that the host last recorded for
+    /// it.
     /// </summary>
     public IReadOnlyList<Standing> Standings { get; init; } = [];
 

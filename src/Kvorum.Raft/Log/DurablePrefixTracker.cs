@@ -17,7 +17,7 @@ internal sealed class DurablePrefixTracker(LogIndex durable)
     /// <summary>The last index of the log that is durable here.</summary>
     public LogIndex Durable { get; private set; } = durable;
 
-    /// <summary>The write <paramref name="write"/> makes the log durable up to <paramref name="last"/>.</summary>
+    /// <summary>Records a pending write that will make the log durable up to <paramref name="last"/>.</summary>
     public void Add(WriteId write, LogIndex last)
     {
         if (_count == _pending.Length)
@@ -41,7 +41,7 @@ internal sealed class DurablePrefixTracker(LogIndex durable)
         }
     }
 
-    /// <summary>All writes up to <paramref name="write"/> are durable.</summary>
+    /// <summary>Records that all writes up to <paramref name="write"/> are durable.</summary>
     public void Complete(WriteId write)
     {
         while (_count > 0 && _pending[_head].Write <= write)
@@ -52,7 +52,7 @@ internal sealed class DurablePrefixTracker(LogIndex durable)
         }
     }
 
-    /// <summary>A durable snapshot replaced the whole log.</summary>
+    /// <summary>Discards the pending writes, after a durable snapshot has replaced the entire log.</summary>
     public void Reset(LogIndex durable)
     {
         Durable = durable;

@@ -3,7 +3,9 @@ namespace Kvorum.Raft;
 /// <summary>Estimates the number of bytes between two log indexes, to within <paramref name="strideBytes"/>.</summary>
 internal sealed class LogSizes(long strideBytes)
 {
-    /// <summary>Samples of the running total before an entry, one per stride.</summary>
+    /// <summary>
+    /// Pairs of an index and the total bytes before it, sampled about every <c>strideBytes</c> bytes.
+    /// </summary>
     private readonly List<(LogIndex Index, long Before)> _samples = [];
 
     /// <summary>Encoded bytes of all entries added.</summary>

@@ -17,7 +17,8 @@ namespace Kvorum.Raft;
 internal sealed class RaftLog
 {
     /// <summary>
-    /// The estimated memory of an entry besides its payload: its slot in a block and its share of a frame.
+    /// The estimated memory of an entry besides its payload: its slot in a block, and its share of the network frame
+    /// that holds the payload.
     /// </summary>
     public const int EntryOverheadBytes = 96;
 
@@ -31,7 +32,9 @@ internal sealed class RaftLog
     private readonly int _blockBits;
     private ulong _firstBlock;
 
-    /// <summary>Payloads before <see cref="MemoryFirst"/> that the first block still refers to.</summary>
+    /// <summary>
+    /// The bytes of evicted entries, before <see cref="MemoryFirst"/>, that the first block still references.
+    /// </summary>
     private long _staleBytes;
 
     public RaftLog(EntryId start, int blockBits, long sizeStrideBytes)
@@ -71,7 +74,7 @@ internal sealed class RaftLog
         return index == Start.Index ? Start.Term : _runs[RunOf(index)].Term;
     }
 
-    /// <summary>Whether the log has this entry, its start included.</summary>
+    /// <summary>Whether the log has this entry. <see cref="Start"/> also counts as contained.</summary>
     public bool Contains(EntryId entry) =>
         entry.Index >= Start.Index && entry.Index <= Last.Index && TermOf(entry.Index) == entry.Term;
 
@@ -130,8 +133,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Reloads the cached entries after a scan, whose payload buffers are temporary. Must be called before any slice is
-    /// taken.
+    /// Reads the in-memory entries again after the scan at startup, whose payloads point into a reused buffer. It must
+    /// be called before any slice is taken.
     /// </summary>
     /// <param name="entries">All entries after <see cref="Start"/>.</param>
     public void Reload(IReadOnlyList<LogEntry> entries)
@@ -268,7 +271,8 @@ internal sealed class RaftLog
 
     private void KeepOnly(int block, Range slots)
     {
-        var replacement = new LogEntry[BlockEntries]; // The old block may still be read through a slice.
+        // Copy the block, because the old one may still be read through a slice.
+        var replacement = new LogEntry[BlockEntries];
         _blocks[block].AsSpan(slots).CopyTo(replacement.AsSpan(slots));
         _blocks[block] = replacement;
     }

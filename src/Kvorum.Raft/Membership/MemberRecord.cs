@@ -3,7 +3,7 @@ namespace Kvorum.Raft;
 /// <summary>
 /// The attributes of one member, apart from its role as voter or learner. Names and addresses are opaque to consensus.
 /// </summary>
-/// <param name="Node">Its id; never 0, never used again after a removal.</param>
+/// <param name="Node">The member's id, which is never 0 and is not reused after a removal.</param>
 /// <param name="Incarnation">
 /// The id of the data directory whose votes and acknowledgements count, recorded when the node is promoted. It is 0 for
 /// a voter of the initial cluster, for which peers trust the first incarnation that they see (<see cref="Standing"/>).
@@ -12,7 +12,7 @@ namespace Kvorum.Raft;
 /// <param name="Replaces">The voter that is removed when this learner is promoted; null for none.</param>
 /// <param name="Name">A human-readable name, unique in the cluster.</param>
 /// <param name="PeerUrl">The address for peers; empty if it is configured only in the transport.</param>
-/// <param name="ClientUrls">Where clients reach it.</param>
+/// <param name="ClientUrls">The addresses for clients.</param>
 public sealed record MemberRecord(
     NodeId Node, ulong Incarnation, bool JoinsByItself, NodeId? Replaces, string Name, string PeerUrl,
     IReadOnlyList<string> ClientUrls)

@@ -17,7 +17,8 @@ public sealed partial class Membership
         new(_voters, _outgoing, _learners.Where(other => other != node), _learnersNext, _members, RemovedWith([node]));
 
     /// <summary>
-    /// Returns the joint membership that removes a voter. A learner that was to replace it now replaces no voter.
+    /// Returns the joint membership that removes a voter. If a learner was to replace that voter, its <c>Replaces</c>
+    /// is cleared.
     /// </summary>
     internal Membership WithoutVoter(NodeId node) => new(
         _voters.Where(other => other != node), _voters, _learners, [],
@@ -33,7 +34,9 @@ public sealed partial class Membership
     /// <summary>
     /// Returns the joint membership that promotes a learner and removes the voter that it replaces, if any.
     /// </summary>
-    /// <param name="incarnation">The learner's incarnation whose votes will count; 0 if unknown.</param>
+    /// <param name="incarnation">
+    /// The id of the learner's data directory, to which its vote is tied; 0 if unknown.
+    /// </param>
     internal Membership WithPromoted(NodeId node, ulong incarnation)
     {
         var replaced = Find(node)?.Replaces;

@@ -9,7 +9,7 @@ public sealed partial class Membership : IEquatable<Membership>
     /// <summary>The most nodes one group may have, voters and learners together.</summary>
     public const int NodesMax = 16;
 
-    /// <summary>The most removed ids remembered; beyond it the oldest is forgotten.</summary>
+    /// <summary>The most ids of removed nodes that a membership records. Beyond that, the oldest is dropped.</summary>
     public const int RemovedMax = 256;
 
     private readonly NodeId[] _voters;
@@ -64,7 +64,9 @@ public sealed partial class Membership : IEquatable<Membership>
     /// <summary>Ids that must not be used again, in the order of their removal.</summary>
     public ReadOnlySpan<NodeId> Removed => _removed;
 
-    /// <summary>Voters are changing: decisions need a majority of both sets.</summary>
+    /// <summary>
+    /// Whether the voters are changing, so that decisions need a majority of both the old and the new set.
+    /// </summary>
     public bool IsJoint => _outgoing.Length > 0;
 
     /// <summary>Creates the membership of a new cluster, in which every member is a voter.</summary>
@@ -74,7 +76,7 @@ public sealed partial class Membership : IEquatable<Membership>
         return new Membership(records.Select(record => record.Node), [], [], [], records, []);
     }
 
-    /// <summary>Whether the node votes now: in either set of a joint membership.</summary>
+    /// <summary>Whether the node is a voter. In a joint membership, either set of voters counts.</summary>
     public bool IsVoter(NodeId node) => IsIncoming(node) || IsOutgoing(node);
 
     public bool IsLearner(NodeId node) => IsIn(_learners, node);

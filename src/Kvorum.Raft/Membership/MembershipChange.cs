@@ -21,7 +21,7 @@ public enum MembershipChangeKind : byte
 
 /// <summary>A request to change the membership.</summary>
 /// <param name="Node">The node to add, promote, remove, replace or update.</param>
-/// <param name="New">Add, Replace, Update: the member with its addresses; else null.</param>
+/// <param name="New">For Add, Replace and Update, the new or updated member with its addresses; otherwise null.</param>
 /// <param name="StaysLearner">For an addition, whether to disable the new learner's automatic promotion.</param>
 public sealed record MembershipChange(
     MembershipChangeKind Kind, NodeId Node, MemberRecord? New, bool StaysLearner = false)
@@ -288,7 +288,9 @@ public sealed record MembershipChange(
 /// <summary>The result of planning a membership change.</summary>
 /// <param name="Refusal">A human-readable reason to refuse the change, or null if it is allowed.</param>
 /// <param name="IsBusy">Whether the refusal is temporary, so that a later retry may succeed.</param>
-/// <param name="Next">The membership of the first entry: joint when voters change; null when refused.</param>
+/// <param name="Next">
+/// The membership in the change's first log entry, which is joint if the voters change; null if the change is refused.
+/// </param>
 /// <param name="After">The final membership, including any automatic promotion; null if the change is refused.</param>
 public sealed record MembershipPlan(string? Refusal, bool IsBusy, Membership? Next, Membership? After)
 {

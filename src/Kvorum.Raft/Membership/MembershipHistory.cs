@@ -38,8 +38,8 @@ internal sealed class MembershipHistory
     public bool IsChanging => _known.Count > 1;
 
     /// <summary>
-    /// Whether the node is a voter in any membership that is in effect or could be again. All are checked because after
-    /// a restart the known commit index is low, so the oldest may predate the node's promotion.
+    /// Whether the node is a voter in the committed membership or in any later one. Checking only the committed one is
+    /// not enough: after a restart the known commit index is low, so that membership may predate the node's promotion.
     /// </summary>
     public bool IsVoterInAny(NodeId node) => _known.Exists(known => known.Membership.IsVoter(node));
 

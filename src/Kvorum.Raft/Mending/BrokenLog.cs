@@ -37,7 +37,7 @@ public sealed record MendingOptions
 
     /// <summary>
     /// The ticks without progress, under the same leader, after which the repair may be abandoned. It must exceed the
-    /// election timeout: a leader that lasts that long has a majority without this node.
+    /// election timeout, because a leader that stays in office that long must have a majority without this node.
     /// </summary>
     public int GiveUpTicks { get; init; } = 300;
 

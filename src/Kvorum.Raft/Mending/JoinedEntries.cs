@@ -3,7 +3,8 @@ using System.Collections;
 namespace Kvorum.Raft;
 
 /// <summary>
-/// A part of one list of entries followed by another list. Nothing is copied: either may be read from disk on demand.
+/// A view of <c>head[from..to]</c> followed by all of <c>tail</c>. Nothing is copied, because either list may read its
+/// entries from disk on demand.
 /// </summary>
 internal sealed class JoinedEntries(IReadOnlyList<LogEntry> head, int from, int to, IReadOnlyList<LogEntry> tail)
     : IReadOnlyList<LogEntry>

@@ -77,7 +77,7 @@ public sealed class LogMender
     /// <summary>The highest index that is missing or unverified.</summary>
     public LogIndex MissingLast => First.Index.Previous;
 
-    /// <summary>The lowest entry that is missing as far as is known.</summary>
+    /// <summary>The lowest index that is known to be missing.</summary>
     public LogIndex MissingFirst => LogIndex.Min(Wanted, MissingLast);
 
     private LogEntry First => _tail.Entries[0];
@@ -85,15 +85,16 @@ public sealed class LogMender
     private bool IsLeaderHeard => _now - _leaderHeardAt <= _options.LeaderSilenceTicksMax;
 
     /// <summary>
-    /// Whether the fetch limit is exceeded. It applies only under a leader, since the cluster may otherwise need this
-    /// node's vote.
+    /// Whether the repair has fetched more bytes than allowed. The limit applies only while there is a leader, since
+    /// the cluster may otherwise need this node's vote to elect one.
     /// </summary>
     private bool IsTooLarge => _fetchedBytes > _options.FetchedBytesMax && IsLeaderHeard;
 
     private long StuckSince => Math.Max(_leaderSince, _progressAt);
 
     /// <summary>
-    /// Whether the leader has refused since the last progress, or cannot be asked because it is not a known peer.
+    /// Whether the leader has replied, since the last progress, that it lacks the entries, or cannot be asked because
+    /// it is not a known peer.
     /// </summary>
     private bool HasLeaderRefused => _leaderRefusedAt >= StuckSince || !_peers.Contains(_leader);
 
@@ -201,7 +202,8 @@ public sealed class LogMender
     {
         if (_timedOut.Remove(reply.From) && reply.From != Asked)
         {
-            // The round trip exceeds the timeout: without a longer one, every response would come too late.
+            // This reply arrived after its request timed out, so double the timeout. Otherwise every reply on a slow
+            // link would arrive too late.
             _backOffTicks = Math.Min(2 * RetryTicks, 2 * _options.LeaderSilenceTicksMax);
         }
 
@@ -212,7 +214,7 @@ public sealed class LogMender
 
         if (reply.Result is not MendResult.Found || (reply.Entries.IsEmpty && _tail.Previous is not null))
         {
-            // Try each peer once, then wait for the retry interval.
+            // This peer cannot supply the entries. Try each other peer once, then wait for the retry interval.
             _leaderRefusedAt = reply.From == _leader ? _now : _leaderRefusedAt;
             _refusals++;
             return _refusals < _peers.Length ? AskNext() : null;
@@ -276,8 +278,8 @@ public sealed class LogMender
 
         if (_tail.Previous is { } start)
         {
-            // A range that reaches this index without containing the tail's predecessor was overwritten by the lost
-            // records.
+            // Drop the local ranges that reach the index before the tail. They do not contain the tail's predecessor,
+            // so the lost records must have overwritten them.
             _earlier.RemoveAll(run => LastOf(run).Index >= start.Index);
             if (start.Index <= _covered)
             {
@@ -372,8 +374,8 @@ public sealed class LogMender
         new(_options.Group, _options.Node, request.From, _hardState.Term, result, request.Before, previous, entries);
 
     /// <summary>
-    /// Returns the range with a known predecessor, using its first entry as that if necessary; null if no entry would
-    /// remain.
+    /// Returns the range in a form that has a known predecessor. If the predecessor is unknown, the range's first entry
+    /// is removed and serves as the predecessor. Returns null if no entry would then remain.
     /// </summary>
     private static LogRun? WithPrevious(LogRun run) => run switch
     {

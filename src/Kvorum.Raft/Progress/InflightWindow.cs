@@ -47,7 +47,8 @@ internal sealed class InflightWindow(int messagesMax, long bytesMax, int heartbe
         {
             while (_heartbeats.TryPeek(out var heartbeat) && heartbeat.At < _ring[_head].At)
             {
-                _heartbeats.Dequeue(); // This heartbeat was lost, or its reply would have arrived first.
+                // This heartbeat was lost: its reply would have arrived before this acknowledgement.
+                _heartbeats.Dequeue();
             }
 
             Bytes -= _ring[_head].Bytes;

@@ -41,10 +41,13 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
     /// </summary>
     public bool IsResigning { get; set; }
 
-    /// <summary>Reads that came since the last round began.</summary>
+    /// <summary>The reads that arrived since the last read round started, and wait for the next one.</summary>
     public List<WaitingRead> Gathering { get; set; } = [];
 
-    /// <summary>Rounds under way, oldest first; at most <see cref="RaftNode.ReadRoundsMax"/>.</summary>
+    /// <summary>
+    /// The heartbeat rounds in flight that confirm leadership for reads, oldest first. There are at most
+    /// <see cref="RaftNode.ReadRoundsMax"/>.
+    /// </summary>
     public Queue<ReadRound> Rounds { get; } = new();
 
     /// <summary>The tick at which the newest read round started.</summary>
@@ -77,5 +80,7 @@ internal sealed class LeaderState(PeerProgress[] peers, LogIndex termStart)
 internal readonly record struct WaitingRead(NodeId? Follower, ulong RequestId);
 
 /// <summary>One confirmation of leadership for many reads (thesis §6.4).</summary>
-/// <param name="Index">The commit index when the round began: at or after the arrival of every read in it.</param>
+/// <param name="Index">
+/// The read index: the commit index when the round started, which was after all of its reads arrived.
+/// </param>
 internal readonly record struct ReadRound(ulong Number, LogIndex Index, List<WaitingRead> Reads, ulong StartedAt);

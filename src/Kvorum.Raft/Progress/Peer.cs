@@ -15,7 +15,8 @@ internal sealed class Peer(NodeId node, Membership membership)
     public bool IsDemoted { get; } = membership.IsLearnerNext(node);
 
     /// <summary>
-    /// False if the peer's incarnation is not the one whose votes count (see <see cref="Standing"/>).
+    /// False if the peer's current data directory is not the one whose votes the cluster trusts (see
+    /// <see cref="Standing"/>).
     /// </summary>
     public bool MayVote { get; set; } = true;
 
@@ -36,6 +37,6 @@ internal sealed class Peer(NodeId node, Membership membership)
 
     public bool IsVoter => IsIncoming || IsOutgoing;
 
-    /// <summary>Whether its votes and acknowledgements count.</summary>
+    /// <summary>Whether the peer's votes and acknowledgements count towards a quorum.</summary>
     public bool Counts => IsVoter && MayVote && !IsDemoted;
 }

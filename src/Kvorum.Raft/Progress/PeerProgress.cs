@@ -16,7 +16,9 @@ internal enum ProgressState : byte
 /// <summary>What a leader knows about one peer (paper Fig. 2: nextIndex, matchIndex) and how it sends to it.</summary>
 internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOptions options)
 {
-    /// <summary>Until this tick a missing response is explained by a large message on the link.</summary>
+    /// <summary>
+    /// Until this tick, nothing is retransmitted, because a large message is delaying the peer's responses.
+    /// </summary>
     private ulong _busyUntil;
 
     public Peer Peer { get; set; } = peer;
@@ -70,13 +72,15 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// </summary>
     public ulong NoticeSentAt { get; set; }
 
-    /// <summary>Learner: the index that completes its current catch-up round.</summary>
+    /// <summary>For a learner, the index that it must reach to complete its current catch-up round.</summary>
     public LogIndex RoundTarget { get; set; } = next;
 
     /// <summary>For a learner, the tick at which its current catch-up round started.</summary>
     public ulong RoundStartedAt { get; set; } = now;
 
-    /// <summary>Learner: how many rounds in a row it completed within an election timeout.</summary>
+    /// <summary>
+    /// For a learner, the number of consecutive catch-up rounds completed within an election timeout each.
+    /// </summary>
     public int TimelyRounds { get; set; }
 
     /// <summary>
@@ -95,7 +99,10 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     /// </summary>
     public LogIndex CommitWanted { get; set; }
 
-    /// <summary>The peer's <see cref="CommitInterest"/>, as of its last acknowledgement.</summary>
+    /// <summary>
+    /// Whether the peer wants new commit indexes at once (<see cref="CommitInterest"/>), as of its last
+    /// acknowledgement.
+    /// </summary>
     public bool AwaitsCommits { get; set; } = true;
 
     /// <summary>The snapshot being sent in state <see cref="ProgressState.Snapshot"/>.</summary>
@@ -185,9 +192,9 @@ internal sealed class PeerProgress(Peer peer, LogIndex next, ulong now, RaftOpti
     }
 
     /// <summary>
-    /// Restarts probing after <see cref="Match"/>, because messages in flight may be lost. If that entry is compacted,
-    /// a running probe keeps its index: Match is still zero on a new leader, and an up-to-date peer would get a
-    /// needless snapshot.
+    /// Restarts probing right after <see cref="Match"/>, because the messages in flight may be lost. If a probe is
+    /// already running and the entry at Match has been compacted, the probe keeps its index instead. On a new leader
+    /// Match is still zero, so restarting there would send an up-to-date peer a needless snapshot.
     /// </summary>
     public void ProbeAgain(LogIndex logStart) =>
         BecomeProbe(State == ProgressState.Probe && Match < logStart ? Next : Match.Next);

@@ -1,9 +1,10 @@
 namespace Kvorum.Raft;
 
-/// <summary>How long a leader waits for a peer's response before it sends again, from the round-trip time.</summary>
+/// <summary>Computes a leader's retransmission timeout for one peer from the measured round-trip time.</summary>
 /// <remarks>
-/// Read rounds provide the samples, because a heartbeat response names its round. The smaller of the last two counts,
-/// so one stall changes nothing. Without a sample a distant peer receives duplicates, which only cost bandwidth.
+/// The round-trip time is sampled from the heartbeats of read rounds, because each reply names its round. The smaller
+/// of the last two samples is used, so that a single stall has no effect. Until there is a sample, a distant peer may
+/// receive duplicates, which only waste bandwidth.
 /// </remarks>
 internal sealed class ResendTimeout(RaftOptions options)
 {
@@ -51,7 +52,7 @@ internal sealed class ResendTimeout(RaftOptions options)
 
         _pending = null;
         var sample = now - pending.SentAt;
-        if (round == pending.Round && sample < (ulong)options.ElectionTicks) // Otherwise messages were lost.
+        if (round == pending.Round && sample < (ulong)options.ElectionTicks) // Otherwise a message was lost.
         {
             _roundTripTicks = Math.Min(sample, _lastSampleTicks);
             _lastSampleTicks = sample;

@@ -8,7 +8,7 @@ namespace Kvorum.Raft;
 /// Chunks are read, sent and stored in order, so three offsets describe the state: <see cref="Stored"/> &lt;=
 /// <see cref="Sent"/> &lt;= <see cref="Requested"/>.
 /// </remarks>
-/// <param name="chunksMax">The most chunks asked for and not yet stored.</param>
+/// <param name="chunksMax">The most chunks that may be requested from disk and not yet stored by the peer.</param>
 /// <param name="chunkBytesMax">Size of a chunk.</param>
 internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
 {
@@ -20,8 +20,9 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     private ulong? _probeAt;
 
     /// <summary>
-    /// The end of the range being retransmitted. Until the peer gets past it, only a probe can detect another loss.
-    /// Otherwise replies still in flight, or replies to duplicates, would restart the retransmission.
+    /// The end of the range that is being retransmitted. Until the peer has stored data past this offset, only the
+    /// reply to a probe can signal another loss. Otherwise the replies still in flight, and the replies to duplicates,
+    /// would restart the retransmission again and again.
     /// </summary>
     private ulong _resentUntil;
 
@@ -34,7 +35,7 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     /// <summary>The offset of the first byte that has not been requested from disk.</summary>
     public ulong Requested { get; private set; }
 
-    /// <summary>Chunks under way: being read, or sent and not stored.</summary>
+    /// <summary>The number of chunks in flight: being read from disk, or sent but not yet stored by the peer.</summary>
     public int Count => (int)((Requested - Stored + (ulong)chunkBytesMax - 1) / (ulong)chunkBytesMax);
 
     /// <summary>Starts a transfer, for which the peer's offset is not known yet.</summary>
@@ -72,7 +73,10 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
         }
     }
 
-    /// <summary>The next chunk to read; null while the window is full or everything was asked for.</summary>
+    /// <summary>
+    /// Returns the offset of the next chunk to read from disk and marks it as requested; null if the window is full or
+    /// all chunks have been requested.
+    /// </summary>
     public ulong? Next()
     {
         if (Requested >= _length || Count >= chunksMax)
@@ -99,9 +103,9 @@ internal sealed class SnapshotStream(int chunksMax, int chunkBytesMax)
     }
 
     /// <summary>
-    /// Decides whether a reply without progress means a loss. After a probe it does if data sent before the probe is
-    /// missing, or if a disk read has stalled. Otherwise it means that an earlier chunk is missing, unless that range
-    /// is already being resent.
+    /// Whether a reply that reports no progress means that a chunk was lost. If a probe is pending, it does when data
+    /// sent before the probe is missing, or when a disk read has stalled. Without a probe, it does when sent data is
+    /// missing, unless that data is already being retransmitted.
     /// </summary>
     private bool HasLost(ulong offset)
     {

@@ -30,7 +30,7 @@ internal static class Majority
             return 0;
         }
 
-        // Insertion sort: a group has at most 16 nodes, and they are nearly sorted from call to call.
+        // Insertion sort is fast enough, because a group has at most 16 nodes.
         for (var i = 1; i < reached.Length; i++)
         {
             var value = reached[i];

@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>One running node of the cluster. Never reused, never 0.</summary>
+/// <summary>The id of a cluster member. It is never 0 and never reused.</summary>
 public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
 {
     public int CompareTo(NodeId other) => Value.CompareTo(other.Value);
@@ -9,7 +9,8 @@ public readonly record struct NodeId(ulong Value) : IComparable<NodeId>
 }
 
 /// <summary>
-/// One Raft log and its voters. There is one group today, number 1; every frame and record carries it.
+/// The id of a Raft group: one log and its members. A cluster has only group 1, but every message and log record
+/// carries the id.
 /// </summary>
 public readonly record struct GroupId(uint Value)
 {

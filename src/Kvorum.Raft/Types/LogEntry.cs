@@ -37,8 +37,9 @@ public readonly record struct LogEntry(EntryId Id, EntryKind Kind, ReadOnlyMemor
 public readonly record struct HardState(Term Term, NodeId? VotedFor)
 {
     /// <summary>
-    /// Raises the term to at least that of an entry or snapshot that this replica has. Its vote in that term can safely
-    /// be forgotten: candidates of a term have no entry from it, so this replica rejects them all (paper §5.4.1).
+    /// Returns this state with its term raised to at least <paramref name="term"/>, the term of an entry or snapshot
+    /// that this replica holds. Any vote cast in that term can safely be forgotten: a candidate has no entry of the
+    /// term that it campaigns in, so this replica rejects every such candidate as out of date (paper §5.4.1).
     /// </summary>
     public HardState In(Term term) => term > Term ? new HardState(term, VotedFor: null) : this;
 }

@@ -32,8 +32,8 @@ public static partial class MessageCodec
 
     /// <summary>Reads one message; entry payloads and chunk data are slices of <paramref name="frame"/>.</summary>
     /// <returns>
-    /// False with a reason when the bytes are not a message; never throws on bad input, allocation is bounded by the
-    /// frame's size.
+    /// False, with the reason in <paramref name="error"/>, if the bytes are not a valid message. Bad input never causes
+    /// an exception, and allocations are bounded by the frame's size.
     /// </returns>
     public static bool TryDecode(ReadOnlyMemory<byte> frame, out Message? message, out string? error)
     {

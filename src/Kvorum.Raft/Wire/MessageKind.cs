@@ -1,6 +1,6 @@
 namespace Kvorum.Raft;
 
-/// <summary>The second byte of a message. Never reused.</summary>
+/// <summary>The message type, encoded in the second byte of a message. Values are never reused.</summary>
 internal enum MessageKind : byte
 {
     RequestVote = 1,

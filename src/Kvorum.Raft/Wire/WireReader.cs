@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace Kvorum.Raft;
 
 /// <summary>
-/// Reads what <see cref="WireWriter"/> wrote. After the first field that does not fit, <see cref="Error"/> says why and
-/// every further field reads as zero or empty, so that a decoder checks once, at the end.
+/// Reads the fields that <see cref="WireWriter"/> wrote. After the first truncated or invalid field,
+/// <see cref="Error"/> holds the reason and every further field reads as zero or empty. A decoder therefore needs to
+/// check for errors only once, at the end.
 /// </summary>
 internal ref struct WireReader(ReadOnlyMemory<byte> input)
 {
