@@ -3,7 +3,10 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>Exposes users and roles, and keeps their commands out of a log that older builds read.</summary>
+/// <summary>
+/// Exposes the state of authentication (users and roles). This part also delays commands that need a newer cluster
+/// version, because older builds could not decode them from the log.
+/// </summary>
 public sealed partial class KvorumNode
 {
     private readonly AuthProgress _auth;
@@ -24,13 +27,17 @@ public sealed partial class KvorumNode
     /// <summary>
     /// Whether the log lacks the entry that added this node, or that readmitted it after a data loss.
     /// </summary>
-    /// <remarks>The identity file records a loss permanently, so only the membership shows the readmission.</remarks>
+    /// <remarks>
+    /// The identity file keeps its record of a data loss forever, so only the Raft membership shows whether the node
+    /// has been readmitted since.
+    /// </remarks>
     private bool IsIncomplete(RaftNode raft) => (!_recovery.Directory.Identity.MayVote && !raft.MayVote)
         || (_options.IsJoining && !raft.Membership.Contains(raft.Node) && !raft.Membership.WasRemoved(raft.Node));
 
     /// <summary>
-    /// Catches up and waits for a pending upgrade, then proposes the command if the cluster version supports it. This
-    /// node may lag, and a new cluster raises its version just after its first election.
+    /// Proposes a command that the locally known cluster version does not support yet. It first catches up with the
+    /// leader and waits for any pending upgrade, and throws if the version is still too low. The wait is needed because
+    /// this node may lag, and because a new cluster raises its version just after its first election.
     /// </summary>
     private async Task<CommandResult> ProposeOnceSupportedAsync(
         Command command, ProposalTimeline? timeline, int version, string feature, TimeSpan timeout,
@@ -48,8 +55,8 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>
-    /// Whether a retry may read result rows again that its session did not cache. Retries skip the permission check, so
-    /// this new read needs its own.
+    /// Whether a retried command may read its result rows again if its session did not cache them. A retry is not
+    /// executed again and so skips the usual permission check. The new read therefore needs a check of its own.
     /// </summary>
     private bool MayRereadRows(Command command) =>
         command is not { Session: not null, Identity: { IsTrusted: false } sender } || !CommandCost.NeedsView(command)

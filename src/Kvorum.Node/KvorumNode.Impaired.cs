@@ -2,7 +2,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>Relays lease renewals from a lagging or impaired follower to the leader, and serves them there.</summary>
+/// <summary>
+/// Relays lease renewals from a lagging or impaired follower to the leader, which applies them and sends back the
+/// result.
+/// </summary>
 public sealed partial class KvorumNode
 {
     private readonly ImpairmentDetector _detector;

@@ -3,7 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Queries of the applied state other than range reads: read-only transactions, leases, captures and watches.
+/// Queries of the applied state other than range reads: read-only transactions, leases, captures of the state for
+/// backups, and watches.
 /// </summary>
 public sealed partial class KvorumNode
 {
@@ -76,12 +77,14 @@ public sealed partial class KvorumNode
         var running = _running ?? throw new NoLeaderException(); // The log is being repaired.
         if (IsOutdated && !_restart.NeedsReadIndex)
         {
-            await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false); // The replay needs no leader.
+            // Wait for the log replay after a restart, which needs no leader.
+            await WaitUntilCurrentAsync(ReplayWaitMax, cancel).ConfigureAwait(false);
         }
 
         if (!IsAuthKnown || IsOutdated)
         {
-            throw new NoLeaderException(); // A backup of this state could lack keys, or the rules that protect them.
+            // A backup of this state could lack keys, or the permissions that protect them.
+            throw new NoLeaderException();
         }
 
         var pending = new ApplierQuery<NodeCapture>(
@@ -94,14 +97,16 @@ public sealed partial class KvorumNode
             if (capture.State.Migration is { RefusesWrites: true })
             {
                 capture.Dispose();
-                throw new MigratingException(); // A restore would open a partial copy.
+
+                // A backup during a migration would restore an incomplete copy of the data.
+                throw new MigratingException();
             }
 
             return capture;
         }
         catch (OperationCanceledException)
         {
-            // The capture is still created, and holds memory until it is disposed.
+            // The applier will still create the capture, which would hold memory forever. Dispose it when it arrives.
             _ = pending.Task.ContinueWith(
                 static late => late.Result.Dispose(), CancellationToken.None,
                 TaskContinuationOptions.OnlyOnRanToCompletion | TaskContinuationOptions.ExecuteSynchronously,
@@ -128,7 +133,9 @@ public sealed partial class KvorumNode
 
     public long LeaseSecondsLeft(long id) => _leases.SecondsLeft(id);
 
-    /// <summary>Starts the clocks of all stored leases at the current tick, and follows their changes.</summary>
+    /// <summary>
+    /// Restarts the TTL of every stored lease at the current tick, and subscribes to later lease changes.
+    /// </summary>
     private void FollowLeases() => _recovery.Machine.FollowLeases(change =>
     {
         _leases.OnChanged(change);

@@ -6,16 +6,17 @@ namespace Kvorum.Node;
 // Read access to the applied log, for consumers such as continuous backup.
 public sealed partial class KvorumNode
 {
-    /// <summary>When this node applied its entries.</summary>
+    /// <summary>Samples that record at what time this node applied which log index.</summary>
     public LogMarks Marks { get; } = new();
 
     /// <summary>
     /// Passes encoded log entries to a sink, one per call, reading the disk on the caller's thread. Request only
-    /// applied entries from terms up to one in which this node was leader. For later terms, the disk may still hold
-    /// entries that have been overwritten.
+    /// entries that are applied and whose term is no later than the last term in which this node was leader. For later
+    /// terms, the disk may still hold entries that another leader has overwritten.
     /// </summary>
     /// <returns>
-    /// The last entry passed. It is below <paramref name="last"/> if the next was compacted or is not on disk yet.
+    /// The index of the last entry passed. It is below <paramref name="last"/> if the next entry was compacted or is
+    /// not on disk yet.
     /// </returns>
     /// <exception cref="IOException">The log is damaged.</exception>
     public ulong ReadLog(ulong after, ulong last, ByteSink sink)

@@ -9,7 +9,7 @@ public sealed partial class KvorumNode
 
     internal MemoryArbiter MemoryArbiter { get; }
 
-    /// <summary>Does nothing: no limit depends on which users are active.</summary>
+    /// <summary>Does nothing, since no limit depends on which users are active. It exists for compatibility.</summary>
     [System.ComponentModel.EditorBrowsable(System.ComponentModel.EditorBrowsableState.Never)]
 #pragma warning disable CA1822, IDE0060 // A released member keeps its signature.
     public void NoteActiveUser(string user)
@@ -34,8 +34,8 @@ public sealed partial class KvorumNode
 
         if (!SupportsAuth && command.Identity is not null)
         {
-            // Older builds cannot decode a sender. If this node lags and authentication is already on, the command is
-            // refused when it is applied.
+            // Drop the sender's identity, which older builds cannot decode. If this node lags and authentication is
+            // already enabled, the command is refused when it is applied.
             command = command with { Identity = null };
         }
 
@@ -44,7 +44,8 @@ public sealed partial class KvorumNode
             return relayed;
         }
 
-        // Renewals are exempt: once in the log, they extend the lease even if this node cannot report the result.
+        // An impaired node refuses writes, except lease renewals: once in the log, a renewal extends the lease even if
+        // this node cannot report the result.
         if (command is not LeaseRenew
             && _detector.Refusal(isWrite: true, timeout.Ticks / _options.TickInterval.Ticks) is { } refusal)
         {
@@ -54,7 +55,8 @@ public sealed partial class KvorumNode
         return Admission.ProposeAsync(command, timeline, timeout, cancel);
     }
 
-    /// <returns>Whether the command is beyond the default limits, but within this node's.</returns>
+    /// <summary>Throws if the command is invalid, exceeds this node's limits, or may not come from a client.</summary>
+    /// <returns>Whether the command exceeds the default limits, although it is within this node's.</returns>
     private bool Validate(Command command)
     {
         var isLarge = CommandValidation.Check(command) is not null;
@@ -68,7 +70,10 @@ public sealed partial class KvorumNode
         return problem is null ? isLarge : throw new ArgumentException(problem, nameof(command));
     }
 
-    /// <returns>Null if the cluster's version supports the command.</returns>
+    /// <returns>
+    /// The cluster version and the feature that the command needs; null if the cluster's current version supports the
+    /// command.
+    /// </returns>
     private (int Version, string Name)? MissingFeature(Command command, bool isLarge) =>
         _recovery.Machine.ClusterVersion switch
         {

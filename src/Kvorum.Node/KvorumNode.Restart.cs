@@ -5,7 +5,9 @@ namespace Kvorum.Node;
 // Prevents a restarted node from serving a state that is older than one it served before.
 public sealed partial class KvorumNode
 {
-    /// <summary>How long a capture, which has no timeout, waits for the log to be replayed.</summary>
+    /// <summary>
+    /// How long <c>CaptureAsync</c>, which takes no timeout, waits for the log replay after a restart.
+    /// </summary>
     private static readonly TimeSpan ReplayWaitMax = TimeSpan.FromSeconds(30);
 
     private readonly RestartProgress _restart = new();

@@ -1,6 +1,9 @@
 namespace Kvorum.Node;
 
-/// <summary>Connects the <see cref="VersionFence"/> to callers, handshakes and the replica.</summary>
+/// <summary>
+/// Finalizing an upgrade. This part connects the <see cref="VersionFence"/>, which refuses peers whose build is too
+/// old, to the public API, the peer handshake and the replica.
+/// </summary>
 public sealed partial class KvorumNode
 {
     private readonly VersionFence _fence;
@@ -26,7 +29,7 @@ public sealed partial class KvorumNode
         }
     }
 
-    /// <returns>Null if finalization has begun, else what the operator must do first.</returns>
+    /// <returns>Null if finalization has begun; otherwise a text that tells the operator what to do first.</returns>
     internal string? BeginFinalizing()
     {
         var obstacles = _transport.CarriesVersions
@@ -42,8 +45,8 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>
-    /// Returns why a peer is refused, or null to accept it. The version is checked first, so that the incarnation of a
-    /// refused build is never recorded.
+    /// Returns why a peer is refused, or null to accept it. The peer's version is checked first, so that the
+    /// incarnation (data directory id) of a peer with an incompatible build is never recorded.
     /// </summary>
     private string? Admit(in PeerHello hello) =>
         hello.ClusterId == _options.ClusterId && _fence.Refusal(hello) is { } reason

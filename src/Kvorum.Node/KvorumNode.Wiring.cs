@@ -9,12 +9,12 @@ namespace Kvorum.Node;
 public sealed partial class KvorumNode
 {
     /// <summary>
-    /// Opens the data directory, recovers, and starts. Blocking I/O; returns when the replica runs (a leader may not be
-    /// known yet).
+    /// Opens the data directory, recovers the state and starts the node. This call blocks on disk I/O. When it returns,
+    /// a leader may not be known yet.
     /// </summary>
     /// <exception cref="ArgumentException">An option is out of range; the message names it.</exception>
     /// <exception cref="IOException">
-    /// The directory is in use, foreign, or damaged; the message says what to do.
+    /// The directory is in use, belongs to another node or cluster, or is damaged. The message says what to do.
     /// </exception>
     public static KvorumNode Open(NodeOptions options, ITransport transport, TimeProvider time, ILoggerFactory loggers)
     {
@@ -22,7 +22,7 @@ public sealed partial class KvorumNode
         RandomNumberGenerator.Fill(random);
         var seed = BitConverter.ToUInt64(random);
         var incarnation = BitConverter.ToUInt64(random[8..]) | 1;
-#pragma warning disable RS0030 // This overload is the live one: the process is real.
+#pragma warning disable RS0030 // Only real processes use this overload; the simulator uses the other.
         options = options with { OwnerNote = $"pid {Environment.ProcessId}" };
 #pragma warning restore RS0030
         IDisk disk = options.Lab is { } lab ? new LabDisk(new FileDisk(), lab) : new FileDisk();
@@ -30,8 +30,8 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>
-    /// The same with every port given, and all chance from <paramref name="seed"/> and <paramref
-    /// name="newIncarnation"/>.
+    /// Opens a node on the given disk and executor, for example in a simulation. All of its randomness comes from
+    /// <paramref name="seed"/> and <paramref name="newIncarnation"/>.
     /// </summary>
     public static KvorumNode Open(
         NodeOptions options, ITransport transport, IDisk disk, IExecutor executor, TimeProvider time, ulong seed,
@@ -48,7 +48,7 @@ public sealed partial class KvorumNode
         }
         catch
         {
-            // The next start must find neither a running worker nor a held directory.
+            // Stop the workers and unlock the directory, so that the node can be opened again.
             node._inbox.Close(StopRequested);
             node.Close();
             throw;
@@ -105,7 +105,8 @@ public sealed partial class KvorumNode
             DeadlineTick, ConfirmAsync, AskApplierAsync, SubmitAsync);
         _events = options.Recording is { } recording ? new ReplicaRecorder(options, recording) : null;
 
-        // Each worker's turn is guarded: what it throws ends the node, never just the turn.
+        // A worker runs its callback (a "turn") whenever it is woken. Guarded makes any exception in a turn stop the
+        // whole node, not just that turn.
         _replicaWorker = executor.Attach($"{options.Name} replica", Guarded(ReplicaTurn), options.TickInterval);
         _writerWorker = executor.Attach($"{options.Name} log", Guarded(() => _running?.Log.Writer.Turn()));
         _applierWorker = executor.Attach($"{options.Name} apply", Guarded(ApplierTurn));
@@ -151,7 +152,10 @@ public sealed partial class KvorumNode
         _replicaWorker.Wake();
     }
 
-    /// <summary>The log is complete: creates the parts that need it, and starts the replica.</summary>
+    /// <summary>
+    /// Creates the components that need an intact log, and starts the replica. It runs at startup, or after a log
+    /// repair has finished.
+    /// </summary>
     private void Run()
     {
         var appliedFile = new AppliedFile(_recovery.Disk, _recovery.Directory.Path);
@@ -168,7 +172,7 @@ public sealed partial class KvorumNode
         }
 
         _checkpoints.Begin(now, raft.LastEntry.Index.Value);
-        FollowLeases(); // Nobody could renew a lease here while the log was being repaired.
+        FollowLeases(); // Restart the leases' TTLs: no renewal could be applied here during a log repair.
         var compactor = new LogCompactor(
             _options.SnapshotLogBytes, (long)(state.Snapshot?.Length ?? 0), raft.RecoveredLogBytes, _time)
         {

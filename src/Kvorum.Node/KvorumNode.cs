@@ -4,7 +4,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
-/// <summary>One node: opens its directory, runs its replica, talks to its peers through a transport.</summary>
+/// <summary>
+/// One cluster member. It owns a data directory, runs a Raft replica, and talks to its peers through a transport.
+/// </summary>
 /// <remarks>
 /// The main workers are the replica (consensus), the log writer (durability), the applier (state machine) and the
 /// snapshot worker (slow file I/O). They communicate through queues and never wait for one another. During a log
@@ -60,7 +62,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         get
         {
-            // The applier raises the version, up to a tick before the replica publishes it.
+            // Read the cluster version directly, because the applier may raise it up to a tick before the replica
+            // publishes it in the status.
             var status = _status.Current;
             var version = _recovery.Machine.ClusterVersion;
             return version > status.ClusterVersion
@@ -159,7 +162,9 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync(TimeSpan.Zero).ConfigureAwait(false);
 
-    /// <summary>Completes at the first published status that meets the condition, however briefly.</summary>
+    /// <summary>
+    /// Completes as soon as a published status meets the condition, even if the next status no longer does.
+    /// </summary>
     /// <param name="condition">Runs on the replica's thread: it must be quick and must not throw.</param>
     public Task WaitForAsync(Func<NodeStatus, bool> condition) => _status.WaitForAsync(condition);
 
@@ -240,7 +245,10 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         _replicaWorker.Wake();
     }
 
-    /// <summary>Queues an input from a worker, whose thread may run the replica's turn after its own.</summary>
+    /// <summary>
+    /// Queues an input from a worker for the replica. The worker's thread may run the replica itself once its own work
+    /// is done.
+    /// </summary>
     private void Report(Input input)
     {
         _inbox.Add(input);
@@ -340,7 +348,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
             // The transfer timed out. The peers will elect a leader when the connections close.
         }
 
-        // Wait for the successor's election: disconnecting earlier would make followers start a competing one.
+        // True while the successor's election is running. Disconnecting during it would make the followers start a
+        // competing election.
         bool IsElecting(NodeStatus status) =>
             status is { Leader: null, IsMajorityConnected: true } && status.Term > term;
     }
@@ -356,7 +365,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         {
             turn();
         }
-#pragma warning disable CA1031 // The outermost loop: whatever comes out of a turn stops the replica (docs/style.md, Errors).
+#pragma warning disable CA1031 // Outermost loop: any exception stops the node (docs/style.md, Errors).
         catch (Exception e)
 #pragma warning restore CA1031
         {
@@ -364,7 +373,7 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
         }
     };
 
-    /// <summary>Stops the node after a fatal error. No worker starts another turn.</summary>
+    /// <summary>Stops the node after a fatal error. No worker starts any further work.</summary>
     internal void Fail(Exception error)
     {
         if (Interlocked.CompareExchange(ref _failure, error, null) is not null)
@@ -478,7 +487,8 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     private sealed record Running(Replica Replica, RaftNode Raft, ReplicaLog Log, Applier Applier);
 
     /// <summary>
-    /// Waits for the workers' turns to end, then fails all waiting callers. It runs outside the workers' threads.
+    /// After a failure, waits for the workers to finish their current work and then fails all waiting callers. It runs
+    /// outside the workers' threads.
     /// </summary>
     private sealed class AfterFailure(KvorumNode node) : IThreadPoolWorkItem
     {

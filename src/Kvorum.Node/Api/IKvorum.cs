@@ -22,14 +22,15 @@ public interface IKvorum
     long Revision { get; }
 
     /// <summary>
-    /// The users, roles and tokens that this node has applied. Read after a query, it is at least as new as the rows.
+    /// The users, roles and tokens that this node has applied. If you read this property after a query, it is at least
+    /// as new as the query's rows.
     /// </summary>
     AuthState Auth => AuthState.Empty;
 
     /// <summary>
     /// Whether <see cref="Auth"/> can be trusted. It is false after a start while the log holds unapplied entries that
-    /// restrict access, and while a new or lagging node catches up with its first leader. Both cases end only with a
-    /// leader. Read it before <see cref="Auth"/>.
+    /// restrict access, and while a new or lagging node catches up with its first leader. In both cases it becomes true
+    /// only when there is a leader. Read this property before <see cref="Auth"/>.
     /// </summary>
     bool IsAuthKnown => true;
 
@@ -40,9 +41,9 @@ public interface IKvorum
     bool IsBlank => false;
 
     /// <summary>
-    /// Whether the node has restarted and may still be behind a state that it served before. Meanwhile local reads wait
-    /// and captures are refused. Catching up needs no leader if the node was shut down cleanly or had lost its quorum.
-    /// Views, hashes and watchers do not wait, so perform a read before using them.
+    /// Whether the node has restarted and may still be behind a state that it served before. While this is true, local
+    /// reads wait and <c>CaptureAsync</c> waits or fails. Catching up needs no leader if the node was shut down cleanly
+    /// or had lost its quorum. Views, hashes and watchers do not wait, so perform a read before using them.
     /// </summary>
     bool IsOutdated => false;
 
@@ -59,11 +60,15 @@ public interface IKvorum
     QuotaState Quotas => QuotaState.Empty;
 
     /// <summary>
-    /// The owners of the leases and sessions that this node has applied. Some may currently own none.
+    /// The users that own leases or client sessions, with their usage, as far as this node has applied the log. The
+    /// list may include users that no longer own any.
     /// </summary>
     IReadOnlyList<Holder> Holders => [];
 
-    /// <summary>Lists the first leases that a user, or a former user of that name, holds. Linearizable.</summary>
+    /// <summary>
+    /// Lists up to <paramref name="limit"/> ids of the leases that a user owns, including those of a deleted user with
+    /// the same name. The read is linearizable.
+    /// </summary>
     Task<IReadOnlyList<long>> LeasesOfAsync(string user, int limit, TimeSpan timeout, CancellationToken cancel) =>
         Task.FromResult<IReadOnlyList<long>>([]);
 
@@ -73,8 +78,8 @@ public interface IKvorum
 
     /// <summary>Proposes a command, on any node, and waits until it is committed and applied on this node.</summary>
     /// <remarks>
-    /// A node that lags may answer a <see cref="LeaseRenew"/> sooner: with the leader's result, or once the renewal is
-    /// committed and certain to succeed. The result's revision may then be an older one.
+    /// On a lagging node, a <see cref="LeaseRenew"/> may complete before it is applied there: either with the leader's
+    /// result, or as soon as it is committed and certain to succeed. The result's revision may then be out of date.
     /// </remarks>
     /// <param name="timeout">
     /// How long to wait. After a timeout the outcome is unknown, unless nothing had been proposed yet.
@@ -89,7 +94,9 @@ public interface IKvorum
     /// This node is the leader and its disk is full; nothing was proposed.
     /// </exception>
     /// <exception cref="NodeImpairedException">This node cannot keep up; nothing was proposed.</exception>
-    /// <exception cref="ProposalDroppedException">A change of leader dropped it; no effect.</exception>
+    /// <exception cref="ProposalDroppedException">
+    /// A change of leader dropped the command, which had no effect.
+    /// </exception>
     /// <exception cref="OutcomeUnknownException">Timed out, or the leader was lost, after proposing.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping; nothing was proposed.</exception>
     /// <exception cref="ClusterVersionException">The command needs a higher cluster version.</exception>
@@ -123,7 +130,9 @@ public interface IKvorum
     /// Captures this node's applied state for a backup; needs no quorum. Dispose the capture promptly, because the
     /// engine cannot free memory while it exists.
     /// </summary>
-    /// <exception cref="NoLeaderException">The log is being repaired, or not <see cref="IsAuthKnown"/>.</exception>
+    /// <exception cref="NoLeaderException">
+    /// The log is being repaired, <see cref="IsAuthKnown"/> is false, or <see cref="IsOutdated"/> is true.
+    /// </exception>
     /// <exception cref="MigratingException">A migration is not finished.</exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task<NodeCapture> CaptureAsync(CancellationToken cancel);
@@ -133,8 +142,8 @@ public interface IKvorum
     /// a node that is cut off from the cluster delivers them late.
     /// </summary>
     /// <param name="onReady">
-    /// Called on another thread when events are available, once until they are taken. It must not block or call the
-    /// node.
+    /// Called on another thread when events are available, and not again until <c>Watcher.Take</c> has been called. It
+    /// must not block or call the node.
     /// </param>
     Watcher Watch(WatchOptions options, Action<Watcher> onReady);
 
@@ -188,7 +197,7 @@ public interface IKvorum
     /// <summary>
     /// Transfers leadership (thesis §3.10), through any node. Completes when this node knows the new leader.
     /// </summary>
-    /// <param name="to">A voter's id, or null for the most up-to-date voter.</param>
+    /// <param name="to">A voter's id, or null to let the leader choose an up-to-date voter.</param>
     /// <exception cref="MemberChangeRefusedException">
     /// The target is not a voter, does not respond, or is already the leader.
     /// </exception>
@@ -205,7 +214,9 @@ public interface IKvorum
     /// </summary>
     /// <exception cref="ClusterVersionException">A member runs an older build or is not connected.</exception>
     /// <exception cref="ReadTimeoutException">There is no quorum; nothing was changed.</exception>
-    /// <exception cref="OutcomeUnknownException">It began, and completes once every member has confirmed.</exception>
+    /// <exception cref="OutcomeUnknownException">
+    /// Finalization has begun but timed out. It completes in the background once every member has confirmed.
+    /// </exception>
     /// <exception cref="NodeStoppedException">The node is stopping.</exception>
     Task FinalizeUpgradeAsync(TimeSpan timeout, CancellationToken cancel) =>
         throw new NotSupportedException($"{GetType().Name} does not implement {nameof(FinalizeUpgradeAsync)}.");
@@ -246,7 +257,8 @@ public sealed record NodeStatus
     public required ulong Incarnation { get; init; }
 
     /// <summary>
-    /// The incarnations of this node and of the members that it has connected with, by id; null until the replica runs.
+    /// The incarnations (ids of the data directories) of this node and of the members that it has connected with,
+    /// sorted by node id; null until the replica runs.
     /// </summary>
     public IReadOnlyList<(ulong Node, ulong Incarnation)>? Incarnations { get; init; }
 
@@ -292,7 +304,9 @@ public sealed record NodeStatus
     /// <summary>The oldest revision that can be read.</summary>
     public long OldestRevision => Math.Max(1, CompactedRevision);
 
-    /// <summary>The approximate age of <see cref="OldestRevision"/>; null if it predates this start.</summary>
+    /// <summary>
+    /// The approximate age of <see cref="OldestRevision"/>; null if that revision was written before this node started.
+    /// </summary>
     public TimeSpan? OldestRevisionAge { get; init; }
 
     /// <summary>Whether this node drops the oldest history when its space runs out.</summary>
@@ -302,7 +316,8 @@ public sealed record NodeStatus
     public long EngineBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// The bytes of memory that clients could use after dropping all history that no retention setting protects.
+    /// The bytes of memory that would be available for client connections and requests if this node dropped all history
+    /// that no retention setting protects.
     /// </summary>
     public long SpareMemoryBytes { get; init; }
 
@@ -318,15 +333,18 @@ public sealed record NodeStatus
     /// <summary>The node refuses log entries for lack of disk space. Clears by itself when space is freed.</summary>
     public bool IsDiskFull { get; init; }
 
-    /// <summary>Why this node cannot keep up, if so. Published also while its disk hangs.</summary>
+    /// <summary>
+    /// Why this node cannot keep up with the cluster, or <c>None</c>. It is updated even while the disk hangs.
+    /// </summary>
     public Impairment Impairment { get; init; }
 
     /// <summary>How long the node has been impaired, for any reason; zero when it is not.</summary>
     public TimeSpan ImpairmentAge { get; init; }
 
     /// <summary>
-    /// The node is impaired and another member can do better: it refuses writes and linearizable reads with
-    /// <see cref="NodeImpairedException"/>, and its server ends watches. Never true in a cluster of one.
+    /// Whether this node sends clients to other members because it is impaired and they can serve them better. It then
+    /// refuses writes and linearizable reads with <see cref="NodeImpairedException"/>, and its server cancels watches.
+    /// Never true in a cluster of one.
     /// </summary>
     public bool IsRefusing { get; init; }
 
@@ -341,7 +359,9 @@ public sealed record NodeStatus
 
     public required int SessionCount { get; init; }
 
-    /// <summary>A hash of all effects up to <see cref="StateHashIndex"/>, equal on all nodes at that index.</summary>
+    /// <summary>
+    /// A hash of all state changes up to <see cref="StateHashIndex"/>. It is equal on all nodes at that index.
+    /// </summary>
     public required ulong StateHash { get; init; }
 
     public required ulong StateHashIndex { get; init; }
@@ -379,7 +399,7 @@ public sealed record NodeStatus
     /// <summary>The voters are changing: decisions need a majority of the old and of the new ones.</summary>
     public bool IsJoint { get; init; }
 
-    /// <summary>The membership is joint, or this node does not know it to be committed.</summary>
+    /// <summary>Whether the membership is joint, or is not known to this node to be committed.</summary>
     internal bool IsChanging { get; init; }
 
     /// <summary>
@@ -423,10 +443,12 @@ public sealed record NodeStatus
 
 /// <summary>A member of the cluster as this node sees it.</summary>
 /// <param name="IsConnected">There is a working connection (true for the node itself).</param>
-/// <param name="MayVote">False when its directory was replaced.</param>
-/// <param name="Match">Leader only: last index known to be durable there; else 0.</param>
-/// <param name="Next">Leader only: next index to send; else 0.</param>
-/// <param name="State">Leader only: "probe", "replicate" or "snapshot"; else empty.</param>
+/// <param name="MayVote">False if the member's data directory was replaced or has lost data.</param>
+/// <param name="Match">On the leader, the last index known to be durable on the member; otherwise 0.</param>
+/// <param name="Next">On the leader, the next index to send to the member; otherwise 0.</param>
+/// <param name="State">
+/// On the leader, the replication mode: "probe", "replicate" or "snapshot"; otherwise empty.
+/// </param>
 public readonly record struct MemberStatus(
     ulong Node, bool IsVoter, bool IsConnected, bool MayVote, ulong Match, ulong Next, string State)
 {
@@ -442,12 +464,14 @@ public readonly record struct MemberStatus(
     /// <summary>For a learner, the voter that is removed when it is promoted; otherwise null.</summary>
     public ulong? Replaces { get; init; }
 
-    /// <summary>The highest cluster version that it supported when last connected; null if unknown.</summary>
+    /// <summary>
+    /// The highest cluster version that the member supported when it last connected; null if unknown.
+    /// </summary>
     public int? SupportedVersion { get; init; }
 
-    /// <summary>Its <see cref="NodeOptions.LeaderPriority"/> as last reported; null if unknown.</summary>
+    /// <summary>The member's last reported <see cref="NodeOptions.LeaderPriority"/>; null if unknown.</summary>
     public int? LeaderPriority { get; init; }
 
-    /// <summary>Leader only: the member has responded within the last election timeout.</summary>
+    /// <summary>On the leader, whether the member has responded within the last election timeout.</summary>
     public bool IsActive { get; init; }
 }

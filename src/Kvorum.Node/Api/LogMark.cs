@@ -1,7 +1,12 @@
 namespace Kvorum.Node;
 
-/// <summary>A node's state after a log entry, and when it applied the entries since the previous mark.</summary>
-/// <param name="FromMilliseconds">Unix time of the first of those entries; 0 if the node applied them late.</param>
+/// <summary>
+/// A sample that maps the log to wall-clock time. It holds a node's state after one log entry, and the period in which
+/// the node applied the entries since the previous sample.
+/// </summary>
+/// <param name="FromMilliseconds">
+/// The Unix time at which the first of those entries was applied; 0 if they were applied long after their commit.
+/// </param>
 /// <param name="UntilMilliseconds">Unix time by which all of them were applied.</param>
 /// <param name="Bytes">The approximate size of those entries.</param>
 public readonly record struct LogMark(

@@ -1,8 +1,8 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// The byte limits of a node's queues and caches, as shares of its memory limit. Each has a ceiling above which more
-/// memory gains nothing, and each queue takes one item of any size while it is empty.
+/// The byte limits of a node's queues and caches, computed as fractions of its memory limit. Many have a ceiling, above
+/// which more memory would bring no benefit. An empty queue accepts one item of any size.
 /// </summary>
 internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, bool ReducesQuota = false)
 {
@@ -11,9 +11,7 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     /// <summary>The limit for commands that are not in a log yet.</summary>
     public long ProposalBytes => Math.Max(BytesMax / 16, 2 * Kv.KvLimits.CommandBytesMax);
 
-    /// <summary>
-    /// The largest window of large commands that may be waiting to cross the link to or from the leader.
-    /// </summary>
+    /// <summary>The most bytes of large commands that may be in flight on the link to or from the leader.</summary>
     public long BatchBytes => Math.Max(InflightBytes / 2, MiB);
 
     /// <summary>The limit for peer messages that the replica has not read yet.</summary>
@@ -36,7 +34,10 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     /// <summary>The limit for entries held in memory while a corrupt log is repaired.</summary>
     public long RepairBytes => Math.Max(BytesMax / 16, 4 * MiB);
 
-    /// <summary>A state up to this size stays readable while a snapshot is loaded beside it.</summary>
+    /// <summary>
+    /// An in-memory state up to this size stays readable while a snapshot is loaded to replace it. A larger one is
+    /// discarded first.
+    /// </summary>
     public long ReplacedStateBytes => BytesMax / 8;
 
     /// <summary>
@@ -72,8 +73,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long ResponseBytes => Math.Max(Share(12, 256 * MiB), Kv.KvMachine.ResultBytesMin);
 
     /// <summary>
-    /// The limit for an entry's result. It exceeds <see cref="ResponseBytes"/>, because the rows may have grown since
-    /// the command was admitted.
+    /// The limit for the result of applying one entry. It exceeds <see cref="ResponseBytes"/>, because the rows that a
+    /// command returns may have grown between its admission and its apply.
     /// </summary>
     public long ResultBytes => ResponseBytes / 2 * 3;
 
@@ -81,7 +82,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long LeaseBytes => Math.Max(BytesMax / 4, MiB);
 
     /// <summary>
-    /// The lower limit at which new leases are refused, so that keys can still be attached to existing ones.
+    /// The lease memory above which new leases are refused. It is below <c>LeaseBytes</c>, so that keys can still be
+    /// attached to existing leases.
     /// </summary>
     public long LeaseGrantBytes => LeaseBytes / 4 * 3;
 
@@ -97,7 +99,8 @@ internal readonly record struct MemoryShares(long BytesMax, long QuotaBytes, boo
     public long SessionPressureBytes => SessionBytes / 4 * 3;
 
     /// <summary>
-    /// The limit for each of: recent watch events, events not yet matched to watchers, and all watchers' queues.
+    /// The limit that applies separately to the buffer of recent watch events, to the events not yet routed to
+    /// watchers, and to all watchers' queues together.
     /// </summary>
     public long WatchBytes => Share(128, WatchLimits.RecentBytesMax);
 

@@ -41,11 +41,12 @@ public sealed record NodeOptions
     /// <summary>This node's peer URL, overriding the one in the membership; null to use that one.</summary>
     public string? PeerUrl { get; init; }
 
-    /// <summary>The data directory; created when missing. One process at a time.</summary>
+    /// <summary>The data directory, which is created if it is missing. Only one process can use it at a time.</summary>
     public required string DataPath { get; init; }
 
     /// <summary>
-    /// Describes this process in the directory's lock file, such as "pid 4711", for the error message of a second one.
+    /// A description of this process, such as "pid 4711", to store in the directory's lock file. Another process that
+    /// finds the directory locked shows it in its error message.
     /// </summary>
     public string OwnerNote { get; init; } = "another process";
 
@@ -86,12 +87,15 @@ public sealed record NodeOptions
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>An entry count that triggers a snapshot like <see cref="SnapshotLogBytes"/>; null for none.</summary>
+    /// <summary>
+    /// A number of log entries that triggers a snapshot even if they are smaller than <see cref="SnapshotLogBytes"/>;
+    /// null for none.
+    /// </summary>
     public long? SnapshotEntries { get; init; }
 
     /// <summary>
-    /// Applied entries kept in the log before a snapshot, up to 256 MiB and a quarter of <see cref="MemoryBytesMax"/>.
-    /// Default 10,000.
+    /// The number of entries before a snapshot that stay in the log for lagging followers. They are also limited to 256
+    /// MiB and to a quarter of <see cref="MemoryBytesMax"/>. Default 10,000.
     /// </summary>
     public ulong TrailingEntries { get; init; } = 10_000;
 
@@ -131,8 +135,9 @@ public sealed record NodeOptions
     public bool MovesLeaderForLatency { get; init; } = true;
 
     /// <summary>
-    /// Client sessions expire after being idle for this long. Default 1 hour. It must exceed the longest delay of a
-    /// duplicate request, even in a paused node's socket, or a session's first command could be applied twice.
+    /// The idle time after which a client session expires. Default 1 hour. It must exceed the longest time for which a
+    /// duplicate request can be delayed, even in a paused node's socket. Otherwise a late duplicate of a session's
+    /// first command could be applied again.
     /// </summary>
     public TimeSpan SessionIdleMax { get; init; } = TimeSpan.FromHours(1);
 
@@ -173,9 +178,8 @@ public sealed record NodeOptions
     public long? HistoryRevisions { get; init; }
 
     /// <summary>
-    /// Disables dropping history to free space, unless a prefix has a byte quota. Default false: from cluster version 5
-    /// on, a node without <see cref="HistoryAge"/> and <see cref="HistoryRevisions"/> compacts the oldest history when
-    /// its space runs out.
+    /// Whether to keep all history even when space runs out. Default false: from cluster version 5 on, a node without
+    /// <see cref="HistoryAge"/> and <see cref="HistoryRevisions"/> then compacts the oldest history.
     /// </summary>
     public bool KeepsAllHistory { get; init; }
 
@@ -183,8 +187,8 @@ public sealed record NodeOptions
     public bool KeepsSpaceAlarm { get; init; }
 
     /// <summary>
-    /// Returns the free bytes of the data directory's disk, or null if unknown; may block. Without it, the disk does
-    /// not limit history.
+    /// A function that returns the free bytes on the data directory's disk, or null if they are unknown. It may block.
+    /// If it is not set, free disk space does not limit the history.
     /// </summary>
     public Func<long?>? FreeDiskBytes { get; init; }
 
@@ -227,7 +231,7 @@ public sealed record NodeOptions
     /// <summary>Hooks for fault injection. Default: null, for none.</summary>
     public NodeLab? Lab { get; init; }
 
-    /// <summary>Gives the node the directory's lock, if its host holds it already.</summary>
+    /// <summary>Passes the data directory's lock to the node, if the host has already acquired it.</summary>
     internal Func<IDisposable?>? TakeOverLock { get; init; }
 
     /// <summary>Observes the replica for the simulator's invariant checks; null in production.</summary>
@@ -240,8 +244,9 @@ public sealed record NodeOptions
     internal TimeSpan DiskShortageMin { get; init; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// For tests: a connected peer may be silent for 15 s longer than the election timeout, and leadership does not
-    /// move for latency or slow syncs. A longer election timeout would also slow down failovers and extend leases.
+    /// Prevents changes of leader on an overloaded test machine. A connected peer may be silent for 15 s longer than
+    /// the election timeout, and leadership does not move for latency or slow syncs. Raising the election timeout
+    /// instead would also slow down failovers and extend leases.
     /// </summary>
     internal bool HasStableLeadership { get; init; }
 
@@ -261,8 +266,8 @@ public sealed record NodeOptions
     public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
 
     /// <summary>
-    /// Whether this node drops history to free space. It does not during a migration, when the source controls the
-    /// history.
+    /// Whether this node drops history to free space. It never does during a migration, because the source cluster then
+    /// decides what is compacted.
     /// </summary>
     internal bool TrimsHistory(KvMachine machine) => !KeepsAllHistory && HistoryAge is null && HistoryRevisions is null
         && machine is { ClusterVersion: >= ClusterVersion.Unattended, Migration: not { RefusesWrites: true } };
@@ -295,7 +300,7 @@ public sealed record NodeOptions
     };
 
     /// <exception cref="ArgumentException">
-    /// An option is out of range; the message names it, what was expected and found.
+    /// An option is out of range. The message names the option, the expected range and the value.
     /// </exception>
     internal void Validate()
     {

@@ -1,8 +1,9 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// When one proposal reached each stage on the node that took it, for tracing. The node fills it in; read it once the
-/// proposal's task has ended. Times are timestamps of <paramref name="time"/>, and 0 for a stage that was not reached.
+/// The times at which one proposal reached each stage on the node that received it, for tracing. The node fills them
+/// in; read them once the proposal's task has completed. Times are timestamps of <paramref name="time"/>, and 0 for a
+/// stage that was not reached.
 /// </summary>
 public sealed class ProposalTimeline(TimeProvider time)
 {

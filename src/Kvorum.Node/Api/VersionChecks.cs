@@ -1,11 +1,15 @@
 namespace Kvorum.Node;
 
-/// <summary>Decides from a node's status whether a cluster version is in use, and what prevents it.</summary>
+/// <summary>
+/// Checks from a node's status whether the cluster has reached a version, and explains what prevents the upgrade.
+/// </summary>
 public static class VersionChecks
 {
-    /// <summary>Guards a feature whose commands or formats need a cluster version.</summary>
+    /// <summary>Throws unless the cluster has reached the version that a feature needs.</summary>
     /// <param name="feature">The subject of the error message, such as "Authentication".</param>
-    /// <exception cref="ClusterVersionException">Names the members to upgrade, or the command to run.</exception>
+    /// <exception cref="ClusterVersionException">
+    /// The cluster version is lower. The message names the members to upgrade, or the command to run.
+    /// </exception>
     public static void RequireClusterVersion(this NodeStatus status, int version, string feature)
     {
         if (status.ClusterVersion < version)
@@ -16,7 +20,7 @@ public static class VersionChecks
         }
     }
 
-    /// <summary>The next steps toward a version that the cluster has not reached.</summary>
+    /// <summary>Returns the steps that an operator must take to bring the cluster to the given version.</summary>
     public static string UpgradeAdvice(this NodeStatus status, int version) =>
         (Obstacles(status, version), status.RequiredVersion >= version) switch
         {

@@ -10,16 +10,16 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class Applier
 {
-    /// <summary>The number of applied entries or changed keys per slice of engine maintenance.</summary>
+    /// <summary>The engine does one slice of maintenance per this many applied entries or changed keys.</summary>
     private const int ChangesPerMaintenance = 256;
 
     /// <summary>
-    /// The most changed keys that one turn does maintenance for, which spreads a large delete over several turns. Puts
-    /// raise this limit.
+    /// The most changed keys for which maintenance is done at once, so that the work after a large delete is spread
+    /// over several batches. If more keys than this were put, their number is the limit instead.
     /// </summary>
     private const int ChangesPerTurnMax = 32 * ChangesPerMaintenance;
 
-    /// <summary>The size of an apply batch while the state is short of memory.</summary>
+    /// <summary>The payload bytes after which an apply batch ends while the state exceeds its memory limit.</summary>
     private const int ShortBatchBytes = 256 * 1024;
 
     private readonly Lock _lock = new();
@@ -90,7 +90,7 @@ internal sealed class Applier
 
     public EarlyRenewals Renewals { get; } = new();
 
-    /// <summary>Whether a snapshot is being written, for which the engine keeps compacted rows.</summary>
+    /// <summary>Whether a snapshot is being written, during which the engine cannot free compacted rows.</summary>
     public required Func<bool> IsStateCaptured { get; init; }
 
     /// <summary>Whether an in-memory state exceeds its share of memory. Thread-safe.</summary>
@@ -98,7 +98,9 @@ internal sealed class Applier
 
     private long StateBytes => _machine.Engine.KeepsRecords ? 0 : _machine.Engine.BytesUsed;
 
-    /// <summary>State hash with the index it belongs to, after the last finished batch. Any thread.</summary>
+    /// <summary>
+    /// The applied index, the state hash and the number of sessions after the last finished batch. Thread-safe.
+    /// </summary>
     public (LogIndex Index, ulong Hash, int Sessions) StateHash
     {
         get
@@ -110,7 +112,7 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>The term of the last entry applied. On the applier's thread.</summary>
+    /// <summary>The term of the last applied entry. Read it only on the applier's thread.</summary>
     public ulong LastTerm => _lastApplied.Term.Value;
 
     /// <summary>
@@ -141,12 +143,13 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Passes a received message to <see cref="Marks"/> before Raft handles it. Runs on the replica's thread.
+    /// Passes a received message to <see cref="Marks"/>, which detects from it whether this node is applying entries
+    /// long after their commit. Call it on the replica's thread, before Raft handles the message.
     /// </summary>
     public void OnReceived(Message message, RaftNode raft) =>
         Marks.OnReceived(message, raft.Term, raft.Leader is not null, _time.GetElapsedTime(0));
 
-    /// <summary>Queues committed entries. Replica thread.</summary>
+    /// <summary>Queues committed entries for applying. Runs on the replica's thread.</summary>
     public void Add(IReadOnlyList<LogEntry> entries)
     {
         Renewals.OnCommitted(entries);
@@ -209,17 +212,21 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Whether the engine had maintenance left to do after the last turn. From any thread.</summary>
+    /// <summary>Whether the engine had maintenance left to do when the applier last ran. Thread-safe.</summary>
     public bool HasMaintenance => _hasMaintenance;
 
-    /// <summary>Applies the queued entries. Returns whether entries or maintenance are left for another turn.</summary>
+    /// <summary>
+    /// Runs the queued queries and applies the queued entries. Returns whether entries or maintenance remain, in which
+    /// case the caller must schedule another call.
+    /// </summary>
     public bool Turn()
     {
         for (var hasApplied = false; ; hasApplied = true)
         {
             if (IsShortOfMemory && IsStateCaptured())
             {
-                return false; // Entries wait in the log; the end of the snapshot wakes this worker.
+                // Memory cannot be freed while a snapshot is written, so pause. The snapshot's end wakes this worker.
+                return false;
             }
 
             Action<EntryId, Membership>? capture;
@@ -228,7 +235,8 @@ internal sealed class Applier
             {
                 if (hasApplied && !_next.IsEmpty)
                 {
-                    return true; // End the turn, because the workers that it woke may be waiting for this thread.
+                    // Yield after one batch, because the workers that it woke may be waiting to run on this thread.
+                    return true;
                 }
 
                 if (_queries.Count > 0)
@@ -270,8 +278,8 @@ internal sealed class Applier
     }
 
     /// <summary>
-    /// Runs engine maintenance in proportion to the applied changes. A backlog, such as the log replay at startup,
-    /// leaves no idle turn in which to drop compacted rows.
+    /// Runs engine maintenance in proportion to the applied changes. Maintenance normally runs when the applier is
+    /// idle, but under a backlog, such as the log replay at startup, compacted rows would then never be dropped.
     /// </summary>
     private void Maintain(int entries)
     {
@@ -310,7 +318,8 @@ internal sealed class Applier
             {
                 lock (_lock)
                 {
-                    // The remaining entries wait for maintenance or for a snapshot to finish.
+                    // Memory is short. Requeue the remaining entries, to apply them after maintenance or a snapshot has
+                    // finished.
                     _next.Entries.InsertRange(0, rest);
                 }
 
@@ -323,7 +332,10 @@ internal sealed class Applier
     /// Applies and publishes a batch of entries, which ends early if its results, watch events or rows use too much
     /// memory.
     /// </summary>
-    /// <remarks>Responses are sent when the batch ends, so a batch with a renewal ends before a slow command.</remarks>
+    /// <remarks>
+    /// Responses are sent only when the batch ends. A batch that contains a lease renewal therefore ends before a slow
+    /// command, which would delay the renewal's response.
+    /// </remarks>
     /// <returns>The number of entries applied.</returns>
     private int ApplyBatch(ReadOnlySpan<LogEntry> span)
     {
@@ -419,7 +431,7 @@ internal sealed class Applier
 
     private bool TryInstallFiles()
     {
-        _machine.Engine.Flush(); // Flush now, or the switch would flush while reads are blocked.
+        _machine.Engine.Flush(); // Flush first, or switching to the received files would flush while reads are blocked.
         return Readable.WithoutReaders(() => Receiver.TryInstall(_post));
     }
 

@@ -14,7 +14,8 @@ internal abstract class ApplierQuery
 
 /// <inheritdoc />
 /// <param name="executor">
-/// Runs the caller's continuation, as the simulator requires; null to use the thread pool.
+/// The executor on which the caller's continuation runs, which the simulator needs for determinism; null to use the
+/// thread pool.
 /// </param>
 internal sealed class ApplierQuery<T>(Func<KvMachine, T> query, IExecutor? executor = null) : ApplierQuery
 {

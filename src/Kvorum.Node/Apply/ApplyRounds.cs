@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Measures apply stalls in rounds. A round ends once every entry that was committed at its start is applied, so it
-/// ends even on a node that always has a backlog. Used on the replica's thread.
+/// Measures how long applying is stalled. It divides time into rounds, and a round ends once every entry that was
+/// committed at its start is applied. Rounds therefore end even on a busy node that always has a backlog, and only a
+/// long round indicates a stall. Used on the replica's thread.
 /// </summary>
 internal sealed class ApplyRounds
 {

@@ -4,13 +4,13 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Tracks whether enough of the log is applied to trust the users and roles. A node restarts from a snapshot that may
-/// predate a revocation, or the enabling of authentication. A new or lagging node applies old keys before the entries
-/// that protect them.
+/// Tracks whether enough of the log is applied to trust this node's users and roles. A restarted node begins at a
+/// snapshot that may predate a revocation, or the enabling of authentication. A new or lagging node applies old keys
+/// before it applies the later entries that restrict access to them.
 /// </summary>
 internal sealed class AuthProgress(KvMachine machine)
 {
-    /// <summary>The target of a node that is behind by an unknown distance.</summary>
+    /// <summary>The catch-up target while this node is behind by an unknown number of entries.</summary>
     private static readonly EntryId Unreachable = new(new Term(ulong.MaxValue), new LogIndex(ulong.MaxValue));
 
     private readonly Lock _lock = new();
@@ -22,7 +22,9 @@ internal sealed class AuthProgress(KvMachine machine)
     /// <summary>The last entry in this node's own log that may restrict access.</summary>
     private EntryId? _awaited;
 
-    /// <summary>The term and commit index of the first leader, if this node was behind it.</summary>
+    /// <summary>
+    /// The catch-up target: the term and commit index of the first leader since startup, if this node was behind it.
+    /// </summary>
     private EntryId? _target;
     private bool _hasMetLeader;
 
@@ -45,8 +47,8 @@ internal sealed class AuthProgress(KvMachine machine)
     }
 
     /// <summary>
-    /// Whether the awaited entry was applied or overwritten. One of the two is certain once an entry of a later term is
-    /// applied.
+    /// Whether the last entry that may restrict access was applied or overwritten. Once an entry of a later term is
+    /// applied, one of the two must have happened.
     /// </summary>
     private bool IsReplayed =>
         _awaited is not { } awaited || _applied.Index >= awaited.Index || _applied.Term > awaited.Term;
@@ -75,7 +77,8 @@ internal sealed class AuthProgress(KvMachine machine)
             }
         }
 
-        // An import cannot be previewed, because it depends on the state of its migration.
+        // Compute the permissions after the unapplied changes. That is impossible if one is an import, whose effect
+        // depends on the state of its migration.
         _logged = isProtected && !changes.Exists(change => change is ImportAuth) ? machine.PreviewAuth(changes) : null;
         lock (_lock)
         {
@@ -163,8 +166,9 @@ internal sealed class AuthProgress(KvMachine machine)
         entry.Kind is EntryKind.Command && CommandCodec.TryDecode(entry.Payload, out var command) ? command : null;
 
     /// <summary>
-    /// Recomputes <see cref="IsKnown"/>. It also requires an entry of the target's term, because a new leader's commit
-    /// index lags until it commits one (paper §8).
+    /// Recomputes <see cref="IsKnown"/>. The node must have applied both the target's index and an entry of the
+    /// target's term, because a new leader's commit index is too low until it commits an entry of its own term (paper
+    /// §8).
     /// </summary>
     private void Update(EntryId applied)
     {

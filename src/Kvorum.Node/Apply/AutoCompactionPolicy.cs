@@ -38,7 +38,7 @@ internal sealed class AutoCompactionPolicy(long? ageTicks, long? revisions, long
     private long SampleTicks => Math.Max(1, Math.Max(_roundTicks / SamplesPerRound, (ageTicks ?? 0) / SamplesMax));
 
     /// <param name="revision">The newest revision that this node has applied.</param>
-    /// <param name="compacted">The revision compacted last.</param>
+    /// <param name="compacted">The revision up to which history is already compacted.</param>
     /// <returns>The revision to compact at, or null if no compaction is due.</returns>
     public long? Tick(long now, bool isLeader, long revision, long compacted)
     {

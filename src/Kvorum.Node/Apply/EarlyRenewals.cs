@@ -9,8 +9,9 @@ namespace Kvorum.Node;
 /// and the applier.
 /// </summary>
 /// <remarks>
-/// A renewal is certain if its sender's grant or renewal of the lease was applied, and no entry since then can have
-/// ended the lease or changed who may renew it. All other renewals get their results from the applier.
+/// A renewal is certain to succeed if a grant or renewal of the same lease by the same user has been applied, and no
+/// entry since then can have removed the lease or changed who may renew it. All other renewals get their results from
+/// the applier.
 /// </remarks>
 internal sealed class EarlyRenewals
 {
@@ -24,7 +25,10 @@ internal sealed class EarlyRenewals
     /// <summary>The leases that can be renewed early, as of the last applied entry.</summary>
     private readonly Dictionary<long, Renewable> _leases = [];
 
-    /// <summary>Committed entries that are neither applied nor examined. Raft limits how many it hands out.</summary>
+    /// <summary>
+    /// The committed entries that may affect a renewal and are neither applied nor examined yet. The queue is bounded,
+    /// because Raft limits how many entries await applying.
+    /// </summary>
     private readonly Queue<LogEntry> _unexamined = new();
 
     /// <summary>For each lease, a summary of the examined but unapplied entries that affect it.</summary>
@@ -45,7 +49,10 @@ internal sealed class EarlyRenewals
             _ => true,
         };
 
-    /// <summary>Lists the harmless kinds, so that a new kind of command holds renewals back by default.</summary>
+    /// <summary>
+    /// Whether a command of this kind may change the outcome of any renewal. The code lists the harmless kinds, so that
+    /// a newly added kind prevents early acknowledgements by default.
+    /// </summary>
     public static bool AffectsAllLeases(CommandKind kind) => kind is not (
         CommandKind.Put or CommandKind.Append or CommandKind.DeleteRange or CommandKind.Txn or CommandKind.Compact
         or CommandKind.LeaseGrant or CommandKind.LeaseRenew or CommandKind.LeaseRevoke or CommandKind.LeaseExpire
@@ -69,8 +76,10 @@ internal sealed class EarlyRenewals
         }
     }
 
-    /// <summary>Examines the entries that wait for the applier, each once. Replica thread.</summary>
-    /// <returns>The renewals among them that will succeed, with their leases' times to live.</returns>
+    /// <summary>
+    /// Examines the committed entries that are waiting to be applied, each only once. Runs on the replica's thread.
+    /// </summary>
+    /// <returns>The renewals among them that are certain to succeed, each with its lease's TTL.</returns>
     public List<(EntryId Entry, long TtlSeconds)> TakeCertain()
     {
         List<(EntryId, long)> certain = [];
@@ -132,7 +141,9 @@ internal sealed class EarlyRenewals
         }
     }
 
-    /// <summary>Forgets the leases that are gone, and all of them when a snapshot is loaded. Applier thread.</summary>
+    /// <summary>
+    /// Drops a removed lease from the table, or all leases when a snapshot is loaded. Runs on the applier's thread.
+    /// </summary>
     public void OnChanged(LeaseChange change)
     {
         lock (_lock)
@@ -153,8 +164,8 @@ internal sealed class EarlyRenewals
     }
 
     /// <summary>
-    /// Whether the entry can affect a renewal's outcome. A write without a sender cannot: either it is refused, or
-    /// authentication is off and attached keys do not matter.
+    /// Whether the entry can affect a renewal's outcome. A write that names no user cannot. With authentication it is
+    /// refused, and without authentication a renewal does not depend on the lease's keys.
     /// </summary>
     private static bool IsRelevant(in LogEntry entry) => entry.Kind is EntryKind.Command
         && (CommandKind)entry.Payload.Span[KindAt] switch
@@ -172,8 +183,8 @@ internal sealed class EarlyRenewals
             : throw new InvariantException("A command in the log is known and well formed.");
 
     /// <summary>
-    /// Returns the leases that the command may end or attach keys to. Keys matter because a renewal needs write
-    /// permission for each.
+    /// Returns the leases that the command may remove or attach keys to. Attached keys matter because a renewal needs
+    /// write permission for each of the lease's keys.
     /// </summary>
     private static IEnumerable<long> LeasesAffectedBy(Command? command) => command switch
     {
@@ -187,7 +198,7 @@ internal sealed class EarlyRenewals
 
     /// <summary>
     /// Returns the lease that the command granted or renewed, if any. The implicit lease of a put with a TTL is
-    /// excluded, because any write of its key ends it.
+    /// excluded, because any write to its key removes that lease.
     /// </summary>
     private LeaseView? RenewedBy(Command command, LogIndex index, KvMachine machine)
     {
@@ -213,8 +224,8 @@ internal sealed class EarlyRenewals
     }
 
     /// <summary>
-    /// Returns the lease's TTL if the renewal is certain to succeed, else null. A renewal in a session is never
-    /// certain, since it may be a retry or be refused.
+    /// Returns the lease's TTL if the renewal is certain to succeed, otherwise null. A renewal that belongs to a client
+    /// session is never certain, since it may turn out to be a retry, or the session may be refused.
     /// </summary>
     private long? TtlIfCertain(LeaseRenew renewal) =>
         renewal.Session is null && _barrier == LogIndex.Zero && !IsDoubtful(renewal.Id, renewal.Identity)
@@ -230,6 +241,9 @@ internal sealed class EarlyRenewals
     private readonly record struct Renewable(long TtlSeconds, AuthIdentity? Sender, bool IsPermitted);
 
     /// <param name="Last">The last entry that affects the lease.</param>
-    /// <param name="Except">The sender of all those entries, if they only attach keys; otherwise null.</param>
+    /// <param name="Except">
+    /// If the unapplied entries that affect the lease only attach keys and all come from one user, that user, whose
+    /// renewals are still certain; otherwise null.
+    /// </param>
     private readonly record struct Doubt(LogIndex Last, AuthIdentity? Except);
 }

@@ -3,13 +3,14 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides when to write a lease's remaining time to the log, so that it survives a restart. That is due one interval
-/// after its last renewal or checkpoint. Every node tracks the leases, and only the leader proposes.
+/// Decides when to write a lease's remaining time to the log (a checkpoint), so that a restart does not reset its TTL.
+/// A checkpoint is due one interval after the lease's last renewal or checkpoint. Every node tracks the leases, but
+/// only the leader proposes checkpoints.
 /// </summary>
 /// <remarks>
 /// A lease that is shorter than the interval, or renewed within it, needs no checkpoint. For a lease that was not
-/// renewed since this node started, the interval begins short and doubles. Otherwise frequent restarts would keep it
-/// alive forever.
+/// renewed since this node started, the interval starts short and then doubles. Otherwise a node that restarts more
+/// often than the interval would keep the lease alive forever.
 /// </remarks>
 internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, LeaseExpiryTracker clock)
 {
@@ -32,7 +33,7 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     /// Sets the tick at which the replica starts, which is above 0 after a log repair. Call it before any entry is
     /// applied.
     /// </summary>
-    /// <param name="recoveredIndex">The last entry of the log at the start.</param>
+    /// <param name="recoveredIndex">The log's last index at startup.</param>
     public void Begin(long now, ulong recoveredIndex = 0)
     {
         lock (_lock)
@@ -70,7 +71,9 @@ internal sealed class LeaseCheckpoints(long ticksPerSecond, long intervalTicks, 
     }
 
     /// <summary>Advances time and collects the leases that are due. Runs on the replica's thread.</summary>
-    /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
+    /// <param name="term">
+    /// The term in which this node is leader; 0 if it is not the leader or cannot accept renewals.
+    /// </param>
     /// <returns>The checkpoint to propose, or null if none is due.</returns>
     public LeaseCheckpoint? Tick(long now, ulong term)
     {

@@ -7,13 +7,18 @@ namespace Kvorum.Node;
 /// leader knows the remaining time. Only the leader proposes expiries, which take effect through the log.
 /// </summary>
 /// <remarks>
-/// A lease lasts its TTL plus one election timeout, because the client counts from the response, which may come from a
-/// slower node. A new leader waits one election timeout for clients to find it. After an outage that prevented
-/// renewals, a lease lasts at least the outage's duration, capped at its TTL. Both delays are limited, so that a dead
-/// client's lease eventually expires. A long apply counts as an outage, because a client may wait for another response
-/// before it renews.
+/// <para>
+/// A lease lasts its TTL plus one election timeout, because the client counts the TTL from the response, which may come
+/// from a node that applied the renewal later than this one.
+/// </para>
+/// <para>
+/// Two rules postpone an expiry. A new leader waits one election timeout, so that clients can find it. After an outage
+/// that prevented renewals, a lease gets as much time as the outage lasted, up to its TTL. Both are limited, so that a
+/// dead client's lease eventually expires. A long apply is treated as an outage, because a client may be waiting for
+/// the response to another request before it renews.
+/// </para>
 /// </remarks>
-/// <param name="clock"><see cref="TickClock.Elapsed"/>.</param>
+/// <param name="clock">Returns the current time in ticks (<see cref="TickClock.Elapsed"/>).</param>
 internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks, Func<long> clock)
 {
     /// <summary>The most lease expiries proposed in one tick.</summary>
@@ -52,7 +57,10 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
         }
     }
 
-    /// <summary>A lease was granted, renewed, or is gone. Applier thread.</summary>
+    /// <summary>
+    /// Updates a lease's deadline after a grant, renewal or checkpoint, or drops a removed lease. Runs on the applier's
+    /// thread.
+    /// </summary>
     public void OnChanged(LeaseChange change)
     {
         lock (_lock)
@@ -68,7 +76,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
             }
             else
             {
-                // A checkpoint never lengthens a lease, but preserves an extension from an outage.
+                // A checkpoint (same RenewedAt as before) can only shorten the lease. It is compared with a deadline
+                // that includes any extension for an outage.
                 var deadline = clock() + (change.TtlSeconds * ticksPerSecond) + electionTicks;
                 var isKnown = _leases.TryGetValue(change.Id, out var lease) && lease.RenewedAt == change.RenewedAt;
                 var seconds = (int)Math.Min(change.TtlSeconds, int.MaxValue);
@@ -79,7 +88,10 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
         }
     }
 
-    /// <summary>Called in every tick in which clients can renew; a gap between two calls is an outage.</summary>
+    /// <summary>
+    /// Records that clients can renew leases in this tick. A gap of an election timeout between two calls is treated as
+    /// an outage.
+    /// </summary>
     public void RecordRenewable()
     {
         lock (_lock)
@@ -87,8 +99,8 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
             var now = clock();
             if (now - _renewableAt >= electionTicks)
             {
-                // The outage began an election timeout before it was detected. Carry over any extension left from an
-                // earlier one.
+                // Add an election timeout to the outage's length, because it began that long before it was detected. If
+                // more than that remains of an earlier outage's extension, keep that instead.
                 var owed = _outage.End + _outage.Ticks - _renewableAt;
                 _outage = (now, Math.Max(now - _renewableAt + electionTicks, owed));
             }
@@ -98,9 +110,14 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
     }
 
     /// <summary>Collects the leases that have expired. Runs on the replica's thread.</summary>
-    /// <param name="term">The term this node leads; 0 when it does not, or cannot take renewals.</param>
+    /// <param name="term">
+    /// The term in which this node is leader; 0 if it is not the leader or cannot accept renewals.
+    /// </param>
     /// <param name="expired">Receives the expiry commands to propose.</param>
-    /// <param name="isStalled">Applying has stalled for so long that it will count as an outage once it ends.</param>
+    /// <param name="isStalled">
+    /// Whether applying has stalled for so long that leases will be extended once it resumes. Leases that can still be
+    /// extended then do not expire.
+    /// </param>
     public void Tick(ulong term, List<LeaseExpire> expired, bool isStalled = false)
     {
         lock (_lock)
@@ -141,7 +158,9 @@ internal sealed class LeaseExpiryTracker(long ticksPerSecond, long electionTicks
     }
 
     /// <summary>Returns a lease's remaining time in whole seconds, or 0 if it has expired. Thread-safe.</summary>
-    /// <remarks>A follower does not add the extension for an outage, which may have affected only itself.</remarks>
+    /// <remarks>
+    /// A follower does not add the extension for an outage, because the outage may have affected only that follower.
+    /// </remarks>
     public long SecondsLeft(long id)
     {
         lock (_lock)

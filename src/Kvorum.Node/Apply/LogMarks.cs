@@ -3,24 +3,28 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// When this node applied its entries: to the millisecond at first, and more coarsely as they age. Thread-safe. It is
-/// not part of the replicated state, and starts empty.
+/// Maps log indexes and revisions to the times at which this node applied them, as a list of samples (marks). Recent
+/// marks are accurate to the millisecond, and older ones are merged. The list is not part of the replicated state, and
+/// is empty at startup. Thread-safe.
 /// </summary>
 public sealed class LogMarks
 {
     internal const int MarksMax = 16_384;
 
     /// <summary>
-    /// A merged mark spans at most its age divided by this number, unless that removes too few marks.
+    /// Marks are merged only if the result spans at most its age divided by this number. The divisor is halved
+    /// repeatedly if that frees too few marks.
     /// </summary>
     private const int AgeDivisor = 1_024;
 
-    /// <summary>A leader that was silent for longer may have committed entries meanwhile.</summary>
+    /// <summary>
+    /// If the leader was silent for longer than this, the entries that arrive next may have been committed long before.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The interval for sampling the commit index. An entry counts as late if it is still unapplied one to two
-    /// intervals after its commit became known.
+    /// The interval for sampling the commit index. An entry that is still unapplied one to two intervals after this
+    /// node learned of its commit is "late": its apply time says nothing about its commit time.
     /// </summary>
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(500);
 
@@ -36,7 +40,7 @@ public sealed class LogMarks
     private TimeSpan _backlogUntil;
     private (ulong Commit, TimeSpan At) _sample;
 
-    /// <summary>The mark of the last entry applied; default before the node runs.</summary>
+    /// <summary>The newest mark, which describes the last applied entry; default before the node runs.</summary>
     public LogMark Last
     {
         get
@@ -48,7 +52,7 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>The marks above a log index, in order.</summary>
+    /// <summary>Returns the marks with a log index above the given one, oldest first.</summary>
     public IReadOnlyList<LogMark> After(ulong index)
     {
         lock (_lock)
@@ -57,7 +61,9 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>The mark that includes the write of a revision; null for a future one.</summary>
+    /// <summary>
+    /// Returns the first mark at or after the given revision; null if the revision is not applied yet.
+    /// </summary>
     public LogMark? Of(long revision)
     {
         lock (_lock)
@@ -66,7 +72,7 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>The last mark up to a Unix time, or else the first.</summary>
+    /// <summary>Returns the last mark at or before the given Unix time, or the first mark if all are later.</summary>
     /// <returns>The mark, and whether its revision was the store's revision at that time, to within a second.</returns>
     public (LogMark Mark, bool IsExact) At(long milliseconds)
     {
@@ -84,7 +90,10 @@ public sealed class LogMarks
         }
     }
 
-    /// <summary>Finds the entries that will be applied late: after an election or a silence, or with lag.</summary>
+    /// <summary>
+    /// Detects from the leader's messages which entries will be applied long after their commit: after an election,
+    /// after the leader was silent, or while this node lags.
+    /// </summary>
     /// <param name="term">The node's term before the message.</param>
     /// <param name="now">The current time on a monotonic clock.</param>
     internal void OnReceived(Message message, Term term, bool hasLeader, TimeSpan now)
@@ -97,7 +106,8 @@ public sealed class LogMarks
             return;
         }
 
-        // After a pause, the messages that waited in buffers arrive in a burst.
+        // After a silence, the messages that waited in buffers arrive in a burst. Treat the commits that they report as
+        // late.
         if (_lastContact is { } contact && contact.Term == message.Term && now - contact.At > SilenceMax)
         {
             _backlogUntil = now + SampleInterval;
@@ -140,8 +150,8 @@ public sealed class LogMarks
         {
             var last = _marks.Count == 0 ? default : _marks[^1];
 
-            // Entries of an earlier term count as late, since their leader may have acknowledged them at any earlier
-            // time.
+            // Entries of an earlier term are treated as applied late, since their leader may have acknowledged them to
+            // its clients at any earlier time.
             var isLate = last.Index < _lateThrough || last.Term < Volatile.Read(ref _term);
             mark = isLate ? mark with { FromMilliseconds = 0 } : mark;
             if (_marks.Count > 0 && last.UntilMilliseconds == mark.UntilMilliseconds

@@ -9,7 +9,7 @@ public sealed class LogReplay(IEngine engine)
 {
     private const int EntriesPerBatch = 256;
 
-    /// <summary>In a batch, a large entry counts as one more entry per this many bytes.</summary>
+    /// <summary>For the batch limit, a large entry counts as one additional entry per this many bytes.</summary>
     private const int BytesPerExtraEntry = 4096;
 
     private readonly KvMachine _machine = new(engine, new KvOptions()) { ResultBytesMax = KvMachine.ResultBytesMin };
@@ -28,7 +28,7 @@ public sealed class LogReplay(IEngine engine)
         EntryCodec.TryDecode(encoded, out var entry, out _) && entry.Kind is EntryKind.Command
         && CommandCodec.TryDecode(entry.Payload, out var command) && command is Put or Append or DeleteRange or Txn;
 
-    /// <summary>Replaces the state by what <see cref="KvCapture.WriteTo"/> wrote.</summary>
+    /// <summary>Replaces the state with one that <see cref="KvCapture.WriteTo"/> serialized.</summary>
     /// <exception cref="InvalidDataException">The bytes are not such a state.</exception>
     public void Load(ByteSource source, ulong term)
     {
@@ -44,8 +44,12 @@ public sealed class LogReplay(IEngine engine)
         }
     }
 
-    /// <summary>Applies one entry of <see cref="KvorumNode.ReadLog"/>, unless it was applied already.</summary>
-    /// <exception cref="InvalidDataException">It is malformed, out of order, or from a newer release.</exception>
+    /// <summary>
+    /// Applies one entry as returned by <see cref="KvorumNode.ReadLog"/>, unless it is already applied.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// The entry is malformed, out of order, or from a newer release.
+    /// </exception>
     public void Apply(ReadOnlyMemory<byte> encoded)
     {
         if (!EntryCodec.TryDecode(encoded, out var entry, out var length) || length != encoded.Length
@@ -76,14 +80,14 @@ public sealed class LogReplay(IEngine engine)
         }
     }
 
-    /// <summary>The current state. Dispose it before the next change.</summary>
+    /// <summary>Captures the current state. Dispose the capture before applying or loading anything else.</summary>
     public NodeCapture Capture()
     {
         Publish();
         return new NodeCapture(_term, _machine.Capture());
     }
 
-    /// <summary>The current rows. Dispose the view before the next change.</summary>
+    /// <summary>Opens a view of the current rows. Dispose it before applying or loading anything else.</summary>
     public IEngineView OpenView()
     {
         Publish();

@@ -1,6 +1,9 @@
 namespace Kvorum.Node;
 
-/// <summary>When this node first saw revisions, in ticks. The longer the history, the coarser the samples.</summary>
+/// <summary>
+/// Samples the tick at which this node first saw each revision, to estimate the age of history. Older samples are
+/// thinned out as the history grows.
+/// </summary>
 internal sealed class RevisionTimes(long sampleTicks)
 {
     internal const int SamplesMax = 1_024;
@@ -29,7 +32,9 @@ internal sealed class RevisionTimes(long sampleTicks)
         }
     }
 
-    /// <summary>A tick by which the revision existed; null if it is older than the samples.</summary>
+    /// <summary>
+    /// Returns a tick at which the revision already existed; null if the revision is older than all samples.
+    /// </summary>
     public long? TickOf(long revision, long now) => _samples is [var first, ..] && first.Revision <= revision
         ? _samples.FindIndex(sample => sample.Revision >= revision) is >= 0 and var at ? _samples[at].Tick : now
         : null;

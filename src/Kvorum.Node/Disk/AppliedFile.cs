@@ -11,8 +11,8 @@ namespace Kvorum.Node;
 /// serve local reads.
 /// </summary>
 /// <remarks>
-/// It is written when the node stops or has lost its quorum, so ordinary writes never wait for it. Only the applier's
-/// thread uses it.
+/// The file is written only when the node stops or has lost its quorum, so ordinary writes never wait for it. Not
+/// thread-safe: while the node runs, only the applier's thread uses it.
 /// </remarks>
 internal sealed class AppliedFile(IDisk disk, string directory)
 {
@@ -26,7 +26,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
     private readonly string _path = Path.Combine(directory, Name);
 
     /// <summary>
-    /// The file's content, or null if there is no file. An invalid file is represented by zeros, which cover no entry.
+    /// The file's content, or null if there is no file. An invalid file is represented by zeros, so that it is deleted
+    /// before any entry is applied.
     /// </summary>
     private (EntryId Applied, EntryId Last)? _saved;
 
@@ -46,7 +47,8 @@ internal sealed class AppliedFile(IDisk disk, string directory)
             return null;
         }
 
-        // Releases up to 0.3 ignore the file. If one has run since, the log has grown.
+        // Trust the file only if the log has not grown since it was written. Releases up to 0.3 ignore the file, so one
+        // of them may have applied more entries without deleting it.
         var end = log.Entries.Count > 0 ? log.Entries[^1].Id : log.LogStart;
         var isValid = end.Index <= last.Index && end.Term <= last.Term && log.Applied <= applied.Index
             && (log.LogStart == applied || (applied.Index > log.LogStart.Index && applied.Index <= end.Index
@@ -56,7 +58,7 @@ internal sealed class AppliedFile(IDisk disk, string directory)
     }
 
     /// <summary>
-    /// Writes the file durably. A full disk is ignored, and only makes the next startup wait for a leader.
+    /// Writes the file durably. A full disk is not an error here: it only makes the next startup wait for a leader.
     /// </summary>
     /// <param name="last">The end of the log.</param>
     public void Save(EntryId applied, EntryId last)
@@ -85,7 +87,9 @@ internal sealed class AppliedFile(IDisk disk, string directory)
         }
     }
 
-    /// <summary>Durably deletes the file, unless it covers this entry.</summary>
+    /// <summary>
+    /// Durably deletes the file if the entry about to be applied is later than the one that it records.
+    /// </summary>
     public void BeforeApplying(LogIndex index)
     {
         if (index > _saved?.Applied.Index)

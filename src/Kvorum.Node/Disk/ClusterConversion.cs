@@ -5,15 +5,15 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Turns the directory of a stopped member into that of a new cluster's first node. The whole log is applied: any
-/// entry may have been committed without this node hearing of it.
+/// Converts a stopped member's data directory into that of a new one-node cluster (<c>--force-new-cluster</c>). The
+/// entire log is applied, because any entry may have been committed without this node's knowledge.
 /// </summary>
 /// <remarks>
 /// The state is first written to a staging directory. Only then are the old files deleted, and the identity file is
-/// replaced last. Until it is, the conversion can be resumed after a crash.
+/// replaced last. Until that last step, the conversion can be resumed after a crash.
 /// </remarks>
-/// <param name="former">The node as it was.</param>
-/// <param name="next">The node in the new cluster, with the same directory.</param>
+/// <param name="former">The node's options in the old cluster.</param>
+/// <param name="next">The node's options in the new cluster, with the same data directory.</param>
 public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
 {
     private const string StagingName = "new-cluster";
@@ -24,19 +24,27 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
     private readonly FileDisk _disk = new();
     private readonly string _staging = Path.Combine(former.DataPath, StagingName);
 
-    /// <summary>The former cluster's members, from the moment that <see cref="Begin"/> commits.</summary>
+    /// <summary>The old cluster's members. They are set before <see cref="Begin"/> calls its commit callback.</summary>
     internal IReadOnlyList<MemberAddress> Members { get; private set; } = [];
 
-    /// <summary>Whose the directory's log is: the former member's until a conversion is finished.</summary>
-    /// <exception cref="IOException">It is no node's.</exception>
+    /// <summary>
+    /// Returns the cluster and node that own the directory's log, which remain the old ones until a conversion has
+    /// finished.
+    /// </summary>
+    /// <exception cref="IOException">The directory has no readable identity file.</exception>
     public static (ulong ClusterId, ulong Node) OwnerOf(string dataPath)
     {
         var identity = DataDirectory.ReadIdentity(new FileDisk(), dataPath);
         return (identity.ClusterId, identity.Node.Value);
     }
 
-    /// <summary>Stages the state, unless the node is its cluster's only member.</summary>
-    /// <param name="commit">Durably keeps the node from starting as the former member; comes first.</param>
+    /// <summary>
+    /// Writes the node's state to the staging directory, unless the node is already its cluster's only member.
+    /// </summary>
+    /// <param name="commit">
+    /// Called before the state is staged. It must durably prevent the node from starting as a member of the old
+    /// cluster.
+    /// </param>
     /// <returns>Whether <see cref="Finish"/> must follow.</returns>
     /// <exception cref="IOException">The directory is in use, or has lost data.</exception>
     public bool Begin(Action commit, ILogger logger)
@@ -66,7 +74,10 @@ public sealed class ClusterConversion(NodeOptions former, NodeOptions next)
         return true;
     }
 
-    /// <summary>Continues after a crash that followed the commit; <see cref="Finish"/> must follow.</summary>
+    /// <summary>
+    /// Continues a conversion that crashed after the commit callback of <c>Begin</c>. Call <see cref="Finish"/>
+    /// afterwards.
+    /// </summary>
     public void Resume(ILogger logger)
     {
         if (!_disk.Exists(Path.Combine(_staging, CompleteName)))

@@ -4,17 +4,24 @@ using Kvorum.Storage;
 
 namespace Kvorum.Node;
 
-/// <summary>The state of a <see cref="DamagedDirectory"/>. It is valid while its engine is open.</summary>
-/// <param name="Source">The engine or snapshot that the log was applied to; null if the log had everything.</param>
+/// <summary>
+/// The state that was rebuilt from a <see cref="DamagedDirectory"/>. It is valid while its engine is open.
+/// </summary>
+/// <param name="Source">
+/// The path of the engine or snapshot that the log was applied to; null if the log was applied to an empty state.
+/// </param>
 internal sealed record RebuiltState(
     NodeCapture Capture, IReadOnlyList<MemberStatus> Members, long KeyCount, bool HasCorruptAlarm, string? Source);
 
-/// <summary>Rebuilds the last consistent state of a stopped node. It only reads, and takes no lock.</summary>
+/// <summary>
+/// Rebuilds the last consistent state from the damaged data directory of a stopped node. It does not modify or lock the
+/// directory.
+/// </summary>
 internal sealed class DamagedDirectory
 {
     private const int EntriesPerBatch = 256;
 
-    /// <summary>In a batch, a large entry counts as one more entry per this many bytes.</summary>
+    /// <summary>For the batch limit, a large entry counts as one additional entry per this many bytes.</summary>
     private const int BytesPerExtraEntry = 4096;
 
     private readonly ReadOnlyDisk _disk = new();
@@ -49,8 +56,11 @@ internal sealed class DamagedDirectory
     /// <inheritdoc cref="WalRemains.IsEndKnown"/>
     public bool IsEndKnown => _log.IsEndKnown && !_hasLostEntries;
 
-    /// <summary>Applies the log to the newest intact state: the engine's, a snapshot, or the empty one.</summary>
-    /// <param name="enginePath">Where the node's engine is, for messages.</param>
+    /// <summary>
+    /// Applies the log to the newest intact state, which is the engine's, a snapshot's or the empty state, and exports
+    /// the result.
+    /// </summary>
+    /// <param name="enginePath">The path of the node's engine, used only in messages.</param>
     /// <param name="openKept">Opens a copy of that engine; null if the node has none on disk.</param>
     /// <param name="openEmpty">Opens an engine without rows.</param>
     /// <param name="export">
@@ -118,7 +128,7 @@ internal sealed class DamagedDirectory
         }
     }
 
-    /// <returns>Null if no snapshot after the index can be used.</returns>
+    /// <returns>The exported state; null if no snapshot after the given index is usable.</returns>
     private T? FromSnapshots<T>(
         Queue<StoredSnapshot> snapshots, LogIndex after, Func<IEngine> openEmpty, Func<RebuiltState, T> export)
         where T : class
@@ -199,7 +209,8 @@ internal sealed class DamagedDirectory
             }
         }
 
-        // An earlier loss no longer matters if this incarnation was promoted, since the node had caught up by then.
+        // Report a data loss that the identity file records, unless the leader has since promoted the node with this
+        // directory. A node is promoted only after it has caught up.
         if (!_hasLostEntries && _identity is { MayVote: false } own
             && members.Find(own.Node)?.Incarnation != own.Incarnation)
         {

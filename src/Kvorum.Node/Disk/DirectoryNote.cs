@@ -44,8 +44,8 @@ public static class DirectoryNote
     }
 
     /// <summary>
-    /// Like <see cref="Save"/>, but leaves the directory's permissions alone, since it may be a shared one such as
-    /// /var/lib.
+    /// Replaces the file atomically and durably in an existing directory. Unlike <see cref="Save"/>, it does not change
+    /// the directory's permissions, since the directory may be a shared one such as /var/lib.
     /// </summary>
     /// <exception cref="IOException">It could not be made durable.</exception>
     public static void SaveInExisting(string dataPath, string name, ReadOnlySpan<byte> bytes)

@@ -5,7 +5,7 @@ using Kvorum.Storage;
 namespace Kvorum.Node;
 
 /// <summary>The values that a conversion verified to be equal in the old and the new engine.</summary>
-/// <param name="Applied">The last log entry whose effects were moved; 0 when there were none yet.</param>
+/// <param name="Applied">The last log entry that the converted state includes; 0 if it includes none.</param>
 /// <param name="StateHash">The running hash as of that entry.</param>
 /// <param name="RowsHash">A checksum over all rows that can be read.</param>
 public sealed record ConversionResult(ulong Applied, long Revision, long KeyCount, ulong StateHash, uint RowsHash);
@@ -42,7 +42,7 @@ public sealed class EngineConversion : IDisposable
     /// <param name="engine">The node's engine, which stays open.</param>
     /// <param name="progress">Called with the size of each write, in bytes.</param>
     /// <exception cref="EngineCorruptException">
-    /// The two differ, or the engine is damaged: nothing was changed.
+    /// The snapshot differs from the engine, or the engine is damaged. The engine was not changed.
     /// </exception>
     public ConversionResult ToMemory(IEngine engine, Action<long> progress)
     {
@@ -76,7 +76,9 @@ public sealed class EngineConversion : IDisposable
     /// <summary>Loads the newest snapshot into a new engine on disk, and compares the two.</summary>
     /// <param name="engine">An empty engine, which stays open.</param>
     /// <param name="progress">Called with the size of each read, in bytes.</param>
-    /// <exception cref="EngineCorruptException">The two differ: remove the new engine.</exception>
+    /// <exception cref="EngineCorruptException">
+    /// The new engine differs from the snapshot, and must be removed.
+    /// </exception>
     public ConversionResult ToDisk(IEngine engine, Action<long> progress)
     {
         var snapshots = new SnapshotStore(_disk, _directory.SnapshotPath, NodeRecovery.Group);

@@ -12,7 +12,8 @@ namespace Kvorum.Node;
 internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, ILogger logger)
 {
     /// <summary>
-    /// The value sent as the next offset to refuse the files. Only a leader that has sent files receives it.
+    /// The special value of <c>NextOffset</c> with which a follower refuses the engine files. Only a leader that has
+    /// sent such files ever receives it.
     /// </summary>
     public const ulong Refusal = long.MaxValue;
 
@@ -33,7 +34,7 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
 
     /// <summary>Returns the response to a chunk whose files are already verified or refused; otherwise null.</summary>
     public ChunkWritten? ResponseTo(WriteChunk write) =>
-        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // The applier responds.
+        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // Raft sends no reply.
         : write.Snapshot == _refused ? new ChunkWritten(write.From, write.Snapshot, Refusal)
         : null;
 
@@ -42,7 +43,9 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     /// worker's thread.
     /// </summary>
     /// <param name="next">The first byte that is missing.</param>
-    /// <returns>The response; null once the files are verified, and wait for <see cref="TryInstall"/>.</returns>
+    /// <returns>
+    /// The result to report to Raft; null once the files are verified and are waiting for <see cref="TryInstall"/>.
+    /// </returns>
     public ChunkWritten? OnStored(WriteChunk write, ulong next)
     {
         var snapshot = write.Snapshot;
@@ -78,23 +81,26 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
 
     public bool IsVerified(SnapshotDescriptor snapshot) => snapshot == _verified?.Snapshot;
 
-    /// <summary>Replaces the state with the verified files. Applier's thread.</summary>
-    /// <param name="post">Gets the refusal, if the result is false.</param>
+    /// <summary>Replaces the state with the verified files. Runs on the applier's thread.</summary>
+    /// <param name="post">
+    /// Receives the refusal for Raft if the files cannot be installed and the result is false.
+    /// </param>
     public bool TryInstall(Action<Input> post)
     {
         var delivery = _verified ?? throw new InvariantException("Only verified files are installed.");
         var (leader, snapshot) = delivery;
         if (!machine.TrySwitchToFiles())
         {
-            // In this order, so that the worker always finds the snapshot either verified or refused.
+            // Mark the snapshot as refused before clearing the verified mark, so that the snapshot worker always finds
+            // one of the two.
             var refusal = Refuse(leader, snapshot, "A long read, such as a backup, is using the current files.");
             Interlocked.CompareExchange(ref _verified, null, delivery);
             post(refusal);
             return false;
         }
 
-        // The log is reset next. After a crash before this line, recovery finds the engine ahead and resets the log to
-        // it.
+        // Record the snapshot, so that Raft can reset the log to it. After a crash before this line, recovery finds the
+        // engine ahead of the log and resets the log itself.
         snapshots.PublishWithoutBody(snapshot.LastIncluded, snapshot.Membership);
         Log.FilesInstalled(logger, snapshot.LastIncluded.ToString(), snapshot.Length);
         return true;
@@ -108,8 +114,8 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     }
 
     /// <summary>
-    /// Verifies the received engine's last entry and stores the membership, which it lacks if no entry has changed the
-    /// members.
+    /// Verifies the received engine's last entry, and stores the snapshot's membership in it. The engine has no
+    /// membership of its own if no log entry has ever changed the members.
     /// </summary>
     /// <remarks>
     /// Sessions and leases are not loaded, because a small heap cannot hold them in addition to the live ones.

@@ -5,13 +5,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
-/// <summary>Decides which peers get the engine's files instead of rows, and writes that snapshot.</summary>
-/// <param name="formatOf">The <see cref="IFileEngine.FileFormat"/> in a peer's last handshake.</param>
+/// <summary>
+/// Decides whether a peer's snapshot consists of the storage engine's files instead of serialized rows, and writes such
+/// snapshots.
+/// </summary>
+/// <param name="formatOf">Returns the <see cref="IFileEngine.FileFormat"/> from a peer's last handshake.</param>
 internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<ulong, ulong> formatOf, ILogger logger)
 {
     /// <summary>
-    /// The lowest rate limit at which files are sent. They may be twice as large as compressed rows, which at lower
-    /// rates outweighs the CPU time saved.
+    /// Files are sent only if the snapshot rate limit is at least this high. They may be twice as large as compressed
+    /// rows, and at lower rates the longer transfer outweighs the CPU time that they save.
     /// </summary>
     public const long BytesPerSecondMin = 8 << 20;
 
@@ -68,7 +71,8 @@ internal sealed class FileSender(NodeRecovery files, NodeOptions options, Func<u
     public SnapshotDescriptor? TryWrite(
         NodeId peer, EntryId applied, Membership membership, Action<int> keepReserve, Action otherWork)
     {
-        // The checkpoint could contain a received snapshot whose installation has not been reported to Raft yet.
+        // Write nothing while a newer snapshot from a leader is being installed. The engine's checkpoint could contain
+        // that snapshot before Raft has been told of its installation.
         if (files.Snapshots.Newest?.LastIncluded.Index > applied.Index || files.Receiver.Verified > applied.Index)
         {
             return null;

@@ -55,7 +55,7 @@ public sealed class InitialDirectory : IDisposable
     /// Durably writes the state as a Raft snapshot. Every node of the cluster needs the same state. As with an empty
     /// directory, a node votes only after it has contacted all the others.
     /// </summary>
-    /// <exception cref="IOException">It could not be made durable: remove the directory.</exception>
+    /// <exception cref="IOException">The snapshot could not be made durable. Remove the directory.</exception>
     public void Write(KvCapture state)
     {
         _directory.RequireVersion(state.ClusterVersion);

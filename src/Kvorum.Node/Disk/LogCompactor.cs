@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Decides when to take a Raft snapshot: when the log since the last one is larger than a minimum and than the last
-/// snapshot itself, so that writing snapshots never costs more than writing the log.
+/// Decides when to take a Raft snapshot. One is due when the log written since the last snapshot exceeds a minimum
+/// size. With the memory engine, it must also exceed the last snapshot's size, so that snapshots never cause more disk
+/// writes than the log.
 /// </summary>
 internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, long logBytes, TimeProvider time)
 {
@@ -20,7 +21,10 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     /// </summary>
     public bool IsStateKept { get; init; }
 
-    /// <summary>The number of entries that satisfies the minimum log size, whatever their size in bytes.</summary>
+    /// <summary>
+    /// A number of entries that makes the log large enough for a snapshot, even if they total fewer bytes than the
+    /// minimum.
+    /// </summary>
     public long? EntriesMin { get; init; }
 
     /// <summary>Entries since the last snapshot.</summary>
@@ -103,7 +107,7 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     }
 
     /// <summary>
-    /// The snapshot could not be written (no space): <see cref="IsRetryDue"/> says when to try again.
+    /// Records that the snapshot did not fit on the disk. <see cref="IsRetryDue"/> reports when to try again.
     /// </summary>
     public void OnFailed(Exception error)
     {
@@ -118,7 +122,8 @@ internal sealed class LogCompactor(long logBytesMin, long lastSnapshotBytes, lon
     }
 
     /// <summary>
-    /// Returns true once when a failed snapshot should be retried. Only a snapshot allows log space to be freed.
+    /// Returns true, once per failure, when a failed snapshot should be retried. The retry is needed because the log
+    /// cannot be truncated without a snapshot.
     /// </summary>
     public bool IsRetryDue()
     {

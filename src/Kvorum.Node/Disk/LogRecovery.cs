@@ -11,8 +11,8 @@ namespace Kvorum.Node;
 /// </summary>
 /// <remarks>
 /// A node that lost log entries or its vote must never act as if it had them (protocol-aware recovery, Alagappan et
-/// al., FAST 2018). Peers treat it like a replaced directory: it has a new incarnation and receives the log, but counts
-/// in no quorum.
+/// al., FAST 2018). After a salvage the directory gets a new id (incarnation), so peers treat it as replaced: the node
+/// receives the log, but counts in no quorum until it is promoted again.
 /// </remarks>
 internal sealed class LogRecovery(
     NodeOptions options, IDisk disk, DataDirectory directory, SnapshotStore snapshots, ulong newIncarnation,

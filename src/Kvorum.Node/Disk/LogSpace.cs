@@ -17,12 +17,12 @@ internal sealed class LogSpace(long reserveBytes)
     /// <summary>The most that is kept in reserve, in bytes.</summary>
     public const long ReserveBytesMax = 1024 * 1024;
 
-    /// <summary>The last attempt to prepare a segment, or to write the log, found the disk full.</summary>
+    /// <summary>Whether the last attempt to allocate a segment, or to write the log, found the disk full.</summary>
     public bool IsFull => _isFull || _isBlocked;
 
     /// <summary>
-    /// Whether a log write is waiting for space. Only the writer sets it, since a write can fail even in a preallocated
-    /// segment.
+    /// Whether a log write failed on a full disk and is waiting for space. That can happen even within a preallocated
+    /// segment. Only the log writer sets this property.
     /// </summary>
     public bool IsBlocked
     {
@@ -60,7 +60,10 @@ internal sealed class LogSpace(long reserveBytes)
         }
     }
 
-    /// <summary>Entries were written; <paramref name="available"/> bytes are left. Log writer's thread.</summary>
+    /// <summary>
+    /// Records that queued entries were written and that <paramref name="available"/> bytes remain in the allocated
+    /// segments. Runs on the log writer's thread.
+    /// </summary>
     public void OnWritten(long bytes, long available)
     {
         lock (_lock)

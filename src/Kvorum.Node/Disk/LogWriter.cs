@@ -11,7 +11,10 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class LogWriter
 {
-    /// <summary>Responses, of a few dozen bytes each, that may wait for a full disk; more are dropped.</summary>
+    /// <summary>
+    /// The most messages, of a few dozen bytes each, that may wait for a sync while the disk is full. Further ones are
+    /// dropped.
+    /// </summary>
     private const int BlockedMessagesMax = 4096;
 
     private readonly Lock _lock = new();
@@ -104,8 +107,8 @@ internal sealed class LogWriter
     }
 
     /// <summary>
-    /// Writes and syncs the queued batch, then sends its messages and reports it. A batch that was waiting for disk
-    /// space goes first.
+    /// Writes and syncs the queued batch, then sends the messages that waited for the sync and reports
+    /// <c>Persisted</c>. A batch that was waiting for disk space goes first.
     /// </summary>
     public void Turn()
     {

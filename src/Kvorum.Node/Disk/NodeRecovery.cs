@@ -75,10 +75,10 @@ internal sealed class NodeRecovery : IDisposable
     /// </summary>
     public IReadOnlyList<ulong> Awaited { get; private set; } = [];
 
-    /// <summary>This node is an initial member whose log is empty.</summary>
+    /// <summary>Whether this node is an initial member of the cluster and its log is empty.</summary>
     public bool IsBootstrapping { get; private set; }
 
-    /// <summary>The term and the last index that the disk held at the start.</summary>
+    /// <summary>The term and the last log index that were found on disk at startup.</summary>
     public (ulong Term, ulong LastIndex) Found
     {
         get
@@ -113,7 +113,7 @@ internal sealed class NodeRecovery : IDisposable
             engine = options.OpenEngine();
             if (engine.KeepsRecords)
             {
-                // An engine syncs its files, but not its directory's entry in the parent.
+                // Sync the data directory, because an engine syncs its own files but not the entry of its subdirectory.
                 disk.SyncDirectory(directory.Path);
             }
 
@@ -187,8 +187,8 @@ internal sealed class NodeRecovery : IDisposable
         var entries = log.Entries;
         if (snapshot is not null && !Holds(log, snapshot.LastIncluded))
         {
-            // The snapshot came from a leader and its installation stopped before the log was reset: finish it
-            // (paper §7).
+            // The log lacks the snapshot's last entry: the node crashed while installing a leader's snapshot, or its
+            // engine is ahead of the log. Reset the log to start after the snapshot (paper §7).
             logStart = snapshot.LastIncluded;
             entries = [];
             wal.AppendReset(Group, logStart);

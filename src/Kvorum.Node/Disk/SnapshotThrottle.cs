@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// Limits the rate at which a node sends snapshots to all peers together. It is a token bucket, stored as the time at
 /// which the next send is allowed. Not thread-safe.
 /// </summary>
-/// <param name="bytesPerSecond">At least 1.</param>
+/// <param name="bytesPerSecond">The rate limit, which must be at least 1.</param>
 internal sealed class SnapshotThrottle(TimeProvider time, long bytesPerSecond)
 {
     /// <summary>Unused allowance accumulates for at most one second divided by this number.</summary>

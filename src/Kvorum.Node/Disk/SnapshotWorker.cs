@@ -11,16 +11,17 @@ namespace Kvorum.Node;
 /// are also read while a large snapshot is written.
 /// </summary>
 /// <remarks>
-/// The producers bound the queue: Raft has one fetch and one window of chunks in flight per peer, the compactor one
-/// snapshot, and the log one segment. Corrupt data is never sent, and a full disk only fails the current attempt.
+/// The job queue needs no limit of its own: Raft has at most one fetch and one window of chunks in flight per peer, the
+/// compactor one snapshot, and the log one segment. Corrupt data is never sent, and a full disk only fails the current
+/// attempt.
 /// </remarks>
 internal sealed class SnapshotWorker(
     GroupId group, NodeRecovery files, SnapshotThrottle throttle, LogSpace space, NodeMetrics metrics,
     Action<Input> post, Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
 {
     /// <summary>
-    /// After this many bytes of a snapshot, reads of old entries are interleaved with the write, which can take
-    /// minutes.
+    /// Once this many bytes of a snapshot are written, reads of old entries for peers are interleaved with the rest of
+    /// the write, which can take minutes.
     /// </summary>
     private const int FetchDelayBytesMax = 1024 * 1024;
 
@@ -33,7 +34,8 @@ internal sealed class SnapshotWorker(
     private static readonly TimeSpan FullDiskRetry = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The sender reported for a chunk that could not be stored. Raft then sends no reply, and the leader retries.
+    /// The placeholder sender that is reported for a chunk that could not be stored. It matches no leader, so Raft
+    /// sends no reply, and the leader retries after its timeout.
     /// </summary>
     private static NodeId NoSender => default;
 
@@ -57,7 +59,10 @@ internal sealed class SnapshotWorker(
     /// <summary>The captured states that have not been written yet.</summary>
     private readonly List<KvCapture> _captures = [];
 
-    /// <summary>A peer needs a snapshot with a body, so the next one gets it.</summary>
+    /// <summary>
+    /// Whether the next snapshot must contain the state (a body) because a peer needs it. With an on-disk engine,
+    /// snapshots normally have no body.
+    /// </summary>
     private bool _isBodyWanted;
 
     /// <summary>
@@ -67,14 +72,17 @@ internal sealed class SnapshotWorker(
 
     private bool _isBodyOnItsWay;
 
-    /// <summary>A snapshot without a body that waits until the leader has offered the one with a body.</summary>
+    /// <summary>
+    /// A snapshot without a body that is postponed until a waiting peer has started to read the current, full snapshot.
+    /// </summary>
     private (EntryId LastIncluded, Membership Membership)? _postponed;
 
     /// <summary>Whether chunks are waiting for the rate limit, or a transfer's file is due for removal.</summary>
     public bool HasDeferred => _hasDeferred || _hold.HasExpired;
 
     /// <summary>
-    /// With an on-disk engine, a snapshot above this size is replaced by one without a body once no transfer needs it.
+    /// With an on-disk engine, a snapshot above this size is replaced by one without a body (a copy of the state) once
+    /// no transfer needs it.
     /// </summary>
     public long KeptBodyBytesMax { get; init; } = long.MaxValue;
 
@@ -97,8 +105,8 @@ internal sealed class SnapshotWorker(
     public Action CaptureReleased { get; set; } = static () => { };
 
     /// <summary>
-    /// Whether an installed snapshot should be replaced, because it wastes disk space or was not stored and so cannot
-    /// be sent.
+    /// Whether a new snapshot should be taken after this one was installed. That is the case if it duplicates an
+    /// on-disk engine's data, or if it consisted of engine files, which are not kept and so cannot be sent on.
     /// </summary>
     public bool NeedsSuccessor(SnapshotDescriptor installed) =>
         HasRedundantBody || files.Receiver.IsVerified(installed);
@@ -148,8 +156,8 @@ internal sealed class SnapshotWorker(
     public void OnSent(EntryId lastIncluded) => Add(() => _hold.OnSent(lastIncluded));
 
     /// <summary>
-    /// Briefly retains the newest snapshot, in case a transfer that the restart interrupted resumes. Call it before the
-    /// first turn.
+    /// Briefly retains the newest snapshot, in case a transfer that the restart interrupted is resumed. Call it before
+    /// the worker runs any job.
     /// </summary>
     public void Start()
     {
@@ -165,7 +173,7 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>Runs a job with the bytes that the log and the newest snapshot take on disk.</summary>
+    /// <summary>Queues a job, which is passed the total size of the log and the newest snapshot on disk.</summary>
     public void WithFileBytes(Action<long> job) =>
         Add(() => job(files.Wal.BytesOnDisk + (long)(files.Snapshots.Newest?.Length ?? 0)));
 
@@ -307,7 +315,8 @@ internal sealed class SnapshotWorker(
         }
         catch (SnapshotCorruptException e)
         {
-            // An empty chunk makes the leader switch to its newest snapshot, once the replacement is written.
+            // Set the corrupt file aside and request a new snapshot. The empty chunk makes Raft switch to the new one
+            // once it is written.
             Log.SnapshotDamaged(logger, e.Message);
             files.Snapshots.SetAside(read.Snapshot);
             RequestSnapshot();
@@ -323,7 +332,10 @@ internal sealed class SnapshotWorker(
         post(new ChunkRead(read.Peer, read.Snapshot, read.Offset, data));
     }
 
-    /// <summary>Whether the snapshot has no body, or one that the peer cannot take.</summary>
+    /// <summary>
+    /// Whether the snapshot cannot be sent to this peer: it has no body, or consists of engine files that the peer does
+    /// not accept.
+    /// </summary>
     private bool IsUseless(ReadChunk read) => files.Snapshots.HoldsFiles(read.Snapshot)
         ? Sender?.SendsTo(read.Peer) != true
         : read.Offset == 0 && files.Machine.Engine.KeepsRecords
@@ -342,7 +354,9 @@ internal sealed class SnapshotWorker(
 
         if (compactor.HasFailed || time.GetTimestamp() < _bodyRetryAt)
         {
-            return []; // Let the retry omit the body, so that the log is truncated even if a body never fits.
+            // The last snapshot did not fit on the disk, so request no body now. The retry then omits the body, and the
+            // log is truncated even if a body never fits.
+            return [];
         }
 
         if (!_isBodyOnItsWay)
@@ -415,8 +429,8 @@ internal sealed class SnapshotWorker(
         _isBodyOnItsWay = false;
         _postponed = null;
 
-        // Compress only for a peer. The memory engine writes many snapshots and sends few, so it would mostly waste
-        // time.
+        // Compress only with an on-disk engine, which writes a body only when a peer needs it. The memory engine writes
+        // many snapshots and sends few, so compressing them would mostly waste time.
         var isForPeer = files.Machine.Engine.KeepsRecords;
         using var writer = files.Snapshots.Create(
             lastIncluded, membership, isCompressed: isForPeer && capture.ClusterVersion >= ClusterVersion.Unattended);
@@ -454,8 +468,8 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Takes a snapshot without a body. It is postponed until a waiting peer starts reading the full one, because a
-    /// leader offers only its newest snapshot.
+    /// Takes a snapshot without a body. If a full snapshot was written for a peer that has not started to read it, this
+    /// is postponed, because a leader offers only its newest snapshot.
     /// </summary>
     private void TakeWithoutBody(EntryId lastIncluded, Membership membership)
     {
@@ -466,7 +480,7 @@ internal sealed class SnapshotWorker(
         else if (files.Snapshots.Newest is { } newest && (newest.LastIncluded.Index > lastIncluded.Index
             || (newest.LastIncluded == lastIncluded && newest == _hold.Snapshot)))
         {
-            // The existing snapshot covers at least as much, and a new one could overwrite its file.
+            // Skip this snapshot: the existing one covers at least as much, and a new one could overwrite its file.
             compactor.OnTaken(newest);
         }
         else
@@ -487,7 +501,7 @@ internal sealed class SnapshotWorker(
     /// <summary>Flushes the persistent engine and publishes a snapshot without a body.</summary>
     private SnapshotDescriptor WriteWithoutBody(EntryId lastIncluded, Membership membership)
     {
-        // Check first: a full disk is fatal during a flush, whereas this check can be retried.
+        // Check for disk space first: a full disk during a flush stops the node, whereas a failed check can be retried.
         files.Machine.Engine.DemandRoomToFlush();
         var durable = files.Machine.Engine.Flush();
         Invariant.Holds(durable >= lastIncluded.Index, "A flush makes all published entries durable.");
@@ -519,7 +533,8 @@ internal sealed class SnapshotWorker(
             files.Snapshots.DropReceived();
             if (isFiles)
             {
-                post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message)); // Rows need less space.
+                // Refuse the engine files, so that the leader sends rows, which need less space.
+                post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message));
                 return;
             }
 
@@ -562,8 +577,8 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Periodically checks the engine's disk reserve, and throws if it is gone. A snapshot can be retried, but a full
-    /// disk would stop the engine.
+    /// Checks periodically, while a snapshot is written or received, that the disk still has the space reserved for the
+    /// engine, and throws if not. A snapshot can be retried, but a full disk would stop the engine.
     /// </summary>
     private void KeepEngineReserve(int bytes)
     {

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The one snapshot that is kept for a transfer although newer ones exist, and for how long. It belongs to the
-/// snapshot worker's thread.
+/// Tracks the one snapshot file that is retained for a transfer to a peer, even if newer snapshots exist, and when the
+/// retention ends. Used on the snapshot worker's thread.
 /// </summary>
 internal sealed class TransferHold(TimeProvider time)
 {

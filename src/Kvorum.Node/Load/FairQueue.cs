@@ -1,10 +1,10 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Waiters for one resource. The user who holds least of it goes first, and each user's waiters keep their order.
-/// Not thread-safe.
+/// A queue of waiters for one resource. The user who currently holds the least of the resource is served first, and
+/// each user's waiters are served in order. Not thread-safe.
 /// </summary>
-/// <param name="heldBy">How much a user holds now.</param>
+/// <param name="heldBy">Returns how much of the resource a user currently holds.</param>
 internal sealed class FairQueue<TUser, TWaiter>(Func<TUser, long> heldBy)
     where TUser : notnull
     where TWaiter : class

@@ -4,10 +4,10 @@ namespace Kvorum.Node;
 
 internal enum GateAction
 {
-    Admit, // Propose the command, and release its reservation afterwards.
-    AdmitRetry, // Propose a retry, which only returns its first result and so needs no reservation.
-    Preview, // Decide again with a preview.
-    Wait, // Decide again soon.
+    Admit, // Propose the command, and release its memory reservation when it completes.
+    AdmitRetry, // Propose a retry without reserving memory, since it only returns the original result.
+    Preview, // Query the applier for a CommandPreview, then decide again.
+    Wait, // Wait one tick, then decide again.
     Refuse,
     RefuseSession, // Refuse as overloaded: there is no memory to cache the result for a retry.
 }

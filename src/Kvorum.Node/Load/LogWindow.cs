@@ -10,14 +10,18 @@ namespace Kvorum.Node;
 /// <remarks>It uses ticks and resumes callers through the executor, so that the simulator can run it.</remarks>
 internal sealed class LogWindow
 {
-    /// <summary>The limit up to which a write's work is estimated. One unit is about one key.</summary>
+    /// <summary>
+    /// The most units of work that are counted when a write's cost is estimated. One unit is about one key read or
+    /// written.
+    /// </summary>
     public const int UnitsMeasured = 4_096;
 
     /// <summary>The units of work that fill the window, which take about 0.1 s to apply.</summary>
     private const int UnitsMax = 1_000_000;
 
     /// <summary>
-    /// A write above <see cref="UnitsMeasured"/> is charged per operation, and this many operations fill the window.
+    /// A write whose work exceeds <see cref="UnitsMeasured"/> is charged by its number of operations instead, and this
+    /// many operations fill the window.
     /// </summary>
     private const int OperationsMax = 32;
 
@@ -37,7 +41,10 @@ internal sealed class LogWindow
     private readonly long _bytesMax;
     private readonly int _waitersMax;
 
-    /// <summary>The reservations of writes whose callers gave up, each with the last log index at that time.</summary>
+    /// <summary>
+    /// The reservations of writes whose callers timed out or cancelled. Each is released once the index stored with it,
+    /// the log's end at that time, is applied.
+    /// </summary>
     private readonly List<(Action Release, ulong Index)> _abandoned = [];
 
     private long _bytes;
@@ -57,7 +64,9 @@ internal sealed class LogWindow
     /// </summary>
     public static string UserOf(Command command) => command.Identity?.User ?? "";
 
-    /// <summary>Returns a write's share of the window, in bytes.</summary>
+    /// <summary>
+    /// Returns how many bytes of the window a write occupies; 0 if it is small enough to bypass the window.
+    /// </summary>
     /// <param name="units">The write's estimated work.</param>
     /// <param name="pendingWrites">This node's writes in flight.</param>
     public long CostOf(Command command, long units, long pendingWrites)

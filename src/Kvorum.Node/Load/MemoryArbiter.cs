@@ -23,7 +23,8 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
     private readonly MemoryShares _shares = options.Memory;
 
     /// <summary>
-    /// The bytes that clients use or are about to use; 0 if they use none of the shared memory. Thread-safe.
+    /// The bytes of shared memory that client connections and requests use or are about to use, as the server reports
+    /// them. Thread-safe.
     /// </summary>
     public long ClaimedBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
@@ -47,7 +48,8 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
             return (left, left);
         }
 
-        // Add an eighth, which covers the margin that the trimmer leaves above the kept bytes.
+        // Estimate the data that would remain after trimming. Add an eighth to KeptBytes, because trimming starts only
+        // somewhat above that size.
         var dataBytes = raft.Leader is not null && options.TrimsHistory(machine) && !machine.IsCorrupt
             ? (KeptBytes / 8 * 9) - machine.LeaseBytes
             : engine.DataBytes;
@@ -71,8 +73,8 @@ internal sealed class MemoryArbiter(NodeOptions options, KvMachine machine)
         _shares.SharedBytes(peers: raft.Membership.Members.Count - 1) - machine.LeaseBytes - machine.SessionBytes;
 
     /// <summary>
-    /// Adds headroom for tombstones. One delete can add one for every key, and a replica cannot refuse a committed
-    /// entry.
+    /// Adds headroom for tombstones to the engine's size. A single range delete can add a tombstone for every key, and
+    /// a replica cannot refuse a committed entry.
     /// </summary>
     private long WithTombstones(long engineBytes) => Math.Max(
         engineBytes, Math.Min(engineBytes + (machine.Engine.KeyCount * TombstoneBytes), _shares.DefaultStateBytes));

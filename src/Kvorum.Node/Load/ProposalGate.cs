@@ -9,7 +9,8 @@ namespace Kvorum.Node;
 internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, NodeOptions options)
 {
     /// <summary>
-    /// The smallest cost for which memory is reserved. The queue limits already bound the sum of smaller ones.
+    /// Memory is reserved only for commands whose growth or response has at least this many bytes. The queue limits
+    /// already bound the total of smaller ones.
     /// </summary>
     private const int ReservedBytesMin = 512;
 
@@ -19,17 +20,23 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private const int OverheadBytesMax = 16 * 1024;
 
     /// <summary>
-    /// Limits growth in flight to a fraction of the free quota, because other nodes propose concurrently.
+    /// The writes in flight may grow the state by at most the free quota divided by this number, because other nodes
+    /// propose writes at the same time.
     /// </summary>
     private const int SpaceDivisor = 4;
 
-    /// <summary>The account of commands that rewrite stored values. No user name contains a line break.</summary>
+    /// <summary>
+    /// The account that all commands which rewrite stored values are charged to. It cannot collide with a user's
+    /// account, because no user name contains a line break.
+    /// </summary>
     private const string SharedAccount = "\n";
 
     private readonly Lock _lock = new();
     private readonly MemoryShares _memory = options.Memory;
 
-    /// <summary>The growth in flight per account (see <see cref="AccountOf"/>).</summary>
+    /// <summary>
+    /// The bytes by which the writes in flight will grow the state, per account (see <see cref="AccountOf"/>).
+    /// </summary>
     private readonly SortedDictionary<string, long> _growthBytes = new(StringComparer.Ordinal);
 
     private long _responseBytes;
@@ -57,8 +64,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         && held > MemoryArbiter.WithWaste(engine.DataBytes);
 
     /// <summary>
-    /// Whether only uncompactable history exceeds the quota. The newest revision's tombstones survive compaction, so a
-    /// write must be admitted for trimming to continue.
+    /// Whether the quota is exceeded only by history that cannot be compacted yet. Compaction never removes the newest
+    /// revision's tombstones, so a write must be admitted to create a newer revision before trimming can continue.
     /// </summary>
     private bool IsTrimmingStuck => options.TrimsHistory(machine)
         && machine.Engine.CompactedRevision == machine.Engine.Revision
@@ -68,9 +75,10 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
 
     /// <summary>
-    /// Returns the account that a command's growth is charged to. Each user has one, so that a flood cannot starve the
-    /// others, and <see cref="LogWindow"/> bounds their sum. That window does not count stored values that a command
-    /// rewrites, so all such commands share one account.
+    /// Returns the account that a command's growth of the state is charged to. Each user has an account, so that one
+    /// user's flood cannot starve the others, and <see cref="LogWindow"/> bounds the total of those accounts. The
+    /// window does not count the stored values that a command rewrites, so all such commands share a single account
+    /// instead.
     /// </summary>
     public static string AccountOf(Command command, in CommandCost cost) =>
         cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax
@@ -95,7 +103,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
         if (IsDenied(command))
         {
-            // The applier will deny or replay it. A refusal by size would leak the results of its comparisons.
+            // Report no cost for a command that lacks permission: the applier will deny it, or return the cached result
+            // if it is a retry. Refusing it for its size would reveal the results of its comparisons.
             return default;
         }
 
@@ -174,16 +183,16 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         var isFull = space < 0 && !IsTrimmingStuck;
         space = Math.Max(space, 0);
 
-        // One command may exceed the quota and raise the alarm, but not by the large amount that rewriting stored
-        // values can add.
+        // A single command may exceed the quota, which raises the alarm, but only by twice the command size limit. A
+        // command that rewrites stored values could otherwise exceed it by far more.
         var growth = cost.GrowthBytes - (2L * options.Limits.CommandBytes);
         return isFull switch
         {
-            // Soon either history is dropped or SpaceAlarm raises the alarm.
+            // The quota is exceeded but no alarm is raised yet. Wait until history is dropped or the alarm is raised.
             true when !machine.Alarms.Any(alarm => alarm.Kind is AlarmKind.SpaceExceeded) => new(GateAction.Wait),
 
-            // Let a session's first command through: the applier refuses it but opens the session, which a later delete
-            // needs.
+            // Refuse the write, unless it is a session's first command. The applier refuses that one too, but opens the
+            // session, which the client needs in order to delete keys.
             true when command.Session is not { Sequence: 1 } => Refuse(CommandStatus.SpaceExceeded),
             _ when isLimited && AwaitsMemory => new(GateAction.Wait),
             _ when growth > space => TrimOrRefuse(Quota - growth, CommandStatus.SpaceExceeded),
@@ -195,8 +204,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private GateDecision Refuse(CommandStatus status) => new(GateAction.Refuse, new(status, machine.Engine.Revision));
 
     /// <summary>
-    /// Whether a quota or permission will probably refuse the command. If a preview confirms that, and it is not a
-    /// retry, it is never proposed.
+    /// Whether a quota or a missing permission will probably cause the command to be refused. If the applier's preview
+    /// confirms that and the command is not a retry, it is refused without being proposed.
     /// </summary>
     private bool IsRefusalLikely(Command command, in CommandCost cost) => IsNearQuota(command)
         || (command.Session is not null && IsReserved(cost) && machine.ClusterVersion >= ClusterVersion.Quotas
@@ -233,18 +242,21 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > _memory.LeaseBytes;
 
     /// <summary>
-    /// Whether the command attaches keys to another user's lease. They are charged to the lease's owner, so only the
-    /// owner may use the reserve for them.
+    /// Whether the command attaches keys to another user's lease. The keys' memory is charged to the lease's owner, so
+    /// only the owner may exceed the lease memory limit to attach them.
     /// </summary>
     private bool UsesOthersLease(Command? part, string user) => part is Txn txn
         ? txn.Then.Concat(txn.Else).Any(step => UsesOthersLease(step.Put ?? (Command?)step.Txn, user))
         : part is Put put && machine.FindLease(put.Lease, withKeys: false) is { } lease && lease.Owner != user;
 
-    /// <summary>Whether the sender may use the reserve above a limit of memory.</summary>
+    /// <summary>
+    /// Whether the sender may use the reserve: memory above the limit for leases or sessions, which is kept for users
+    /// that hold little of it.
+    /// </summary>
     /// <remarks>
-    /// Leases and sessions each also have a lower limit. A user's other requests can exceed that one, so the only
-    /// reserve lies above the higher limit. Requests in flight can exhaust the reserve, so root is always admitted
-    /// while it uses little.
+    /// Leases and sessions each also have a lower limit, for new leases and for large results. A user's other requests
+    /// can fill the memory between the two limits, so the only reserve lies above the higher one. Requests in flight
+    /// can exhaust even the reserve, so root is always admitted while it holds little.
     /// </remarks>
     private bool HasReserve(Command command, long used, long limit, Func<Holder, long> held)
     {
@@ -290,7 +302,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
             if (cost.GrowthBytes + cost.TombstoneBytes > KvLimits.CommandBytesMax)
             {
-                // The trim request may have been for this command. Other waiting commands repeat theirs.
+                // Withdraw the request to trim history, which this command may have made. Other waiting commands repeat
+                // theirs.
                 _wantedBytes = long.MaxValue;
             }
 

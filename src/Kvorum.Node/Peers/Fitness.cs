@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 /// The measurements that determine how well a member would perform as leader. Durations are in microseconds.
 /// </summary>
 /// <param name="Sync">The latency of its log syncs.</param>
-/// <param name="Stall">How long work waits because the process is not running.</param>
+/// <param name="Stall">How long its work is delayed because the process is not scheduled, as under a CPU limit.</param>
 /// <param name="RoundTrips">The round-trip time to each member that it reaches in both directions.</param>
 internal sealed record Fitness(int Priority, long Sync, long Stall, IReadOnlyList<(ulong Node, long Time)> RoundTrips)
 {

@@ -3,7 +3,7 @@ using Kvorum.Storage;
 
 namespace Kvorum.Node;
 
-/// <summary>What a peer's hello means for the node that receives it.</summary>
+/// <summary>The result of checking a peer's handshake message (hello).</summary>
 internal enum HelloVerdict
 {
     Admit,
@@ -13,26 +13,39 @@ internal enum HelloVerdict
     Removed,
     NotAMember,
 
-    /// <summary>The peer remembers a vote or entries that this directory lacks. This node gives up its vote.</summary>
+    /// <summary>
+    /// The peer has seen a term or an acknowledgement from this node that its data directory no longer holds. This node
+    /// gives up its vote.
+    /// </summary>
     BrokenPromise,
 
-    /// <summary>The peer remembers another directory of this node. This node gives up its vote.</summary>
+    /// <summary>
+    /// The peer has recorded a different data directory for this node, so the directory was replaced. This node gives
+    /// up its vote.
+    /// </summary>
     DirectoryReplaced,
 
-    /// <summary>The peer remembers another directory of this node, but the membership names the present one.</summary>
+    /// <summary>
+    /// The peer has recorded a different data directory for this node, but the membership records the current one, so
+    /// the peer's record is out of date.
+    /// </summary>
     PeerLags,
 }
 
 /// <summary>
-/// Decides what a peer's hello means, given this node's identity file and membership. It has no side effects:
-/// <see cref="PeerIncarnationStore"/> acts on the results, and the identity model in the tests explores them.
+/// Checks a peer's handshake message (hello) against this node's identity file and membership, to detect wrong peers
+/// and lost data. It has no side effects: <see cref="PeerIncarnationStore"/> acts on the results, and a model in the
+/// tests explores them.
 /// </summary>
 /// <param name="Reachable">The nodes that the transport connects to.</param>
 internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, IReadOnlyList<ulong> Reachable)
 {
     public bool HasLeader { get; init; }
 
-    /// <summary>Whether this directory has ever had a leader, so that its log belongs to one history.</summary>
+    /// <summary>
+    /// Whether this node has ever had a leader with this data directory, so that its log belongs to one particular
+    /// cluster.
+    /// </summary>
     public bool HasHistory { get; init; }
 
     /// <summary>The term and the last log index that this process found on its disk.</summary>
@@ -40,15 +53,21 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
 
     private bool IsNamedByMembership => Membership.Find(Identity.Node)?.Incarnation == Identity.Incarnation;
 
-    /// <summary>Returns the incarnations of a directory and of the peers that it has met.</summary>
+    /// <summary>
+    /// Returns the incarnation (id) of a data directory, and those that it has recorded for its peers.
+    /// </summary>
     public static ulong[] IncarnationsIn(NodeIdentity identity) =>
         [identity.Incarnation, .. identity.Peers.Select(peer => peer.Incarnation).Where(known => known != 0)];
 
-    /// <summary>Returns the directory's record of a peer. Its incarnation is 0 if they have never met.</summary>
+    /// <summary>
+    /// Returns the identity file's record of a peer, whose incarnation is 0 if the peer has never connected.
+    /// </summary>
     public static PeerIdentity RecordOf(NodeIdentity identity, ulong peer) => identity.Peers.FirstOrDefault(
         known => known.Node.Value == peer, new PeerIdentity(new NodeId(peer), 0, IsReplaced: false));
 
-    /// <summary>Returns the new record of a peer that has connected with the given incarnation.</summary>
+    /// <summary>
+    /// Returns the updated record of a peer that has connected with the given incarnation (id of its data directory).
+    /// </summary>
     /// <param name="member">The peer's entry in the membership; null if it has none.</param>
     public static PeerIdentity RecordAfter(PeerIdentity known, MemberRecord? member, ulong incarnation)
     {
@@ -56,17 +75,19 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
         if (known.Incarnation == 0
             || (named != 0 && named == incarnation && known.Incarnation != incarnation))
         {
-            // The peer is met for the first time, or was promoted with this directory. Only this one counts from now.
+            // The peer connects for the first time, or the leader has promoted it with this incarnation. Trust only
+            // this incarnation from now on.
             return new PeerIdentity(known.Node, incarnation, IsReplaced: false);
         }
 
-        // The first incarnation stays on record, because a later directory lacks the promises of the first.
+        // Keep the first incarnation on record, because a later data directory lacks the votes and acknowledgements of
+        // the first.
         return known.Incarnation != incarnation && named == 0 ? known with { IsReplaced = true } : known;
     }
 
     /// <param name="isFirst">
-    /// Whether this is the peer's first hello to this process. Later ones include promises made since the start, so
-    /// they cannot be compared with <see cref="Found"/>.
+    /// Whether this is the peer's first hello to this process. Later hellos also report the terms and entries that this
+    /// node has stored since startup, so they cannot be compared with <see cref="Found"/>.
     /// </param>
     public HelloVerdict Decide(in PeerHello hello, bool isFirst)
     {
@@ -78,7 +99,8 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
             _ when hello.Node == Identity.Node.Value => HelloVerdict.OwnId,
             _ when isStranger && Membership.WasRemoved(new NodeId(hello.Node)) => HelloVerdict.Removed,
 
-            // A node without a leader may have been down while the cluster grew, so a stranger may be its leader.
+            // Refuse an unknown node only if this node has a leader. Otherwise the cluster may have grown while this
+            // node was down, and the unknown node may be its leader.
             _ when isStranger && HasLeader => HelloVerdict.NotAMember,
             _ when isFirst && hello.RememberedIncarnation == Identity.Incarnation
                 && hello.Promise.IsBroken(Found.Term, Found.LastIndex) => HelloVerdict.BrokenPromise,
@@ -88,10 +110,10 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
     }
 
     /// <summary>
-    /// Whether the peer's log belongs to another history with the same ids, as after a cluster was rebuilt with the
-    /// same settings. Such a peer must be refused before <see cref="Decide"/> believes what it remembers.
+    /// Whether the peer belongs to a different cluster that has the same ids, as happens when a cluster is rebuilt with
+    /// the same settings. Such a peer must be refused before <see cref="Decide"/> trusts its records of this node.
     /// </summary>
-    /// <param name="peerIncarnations">The peer's <see cref="IncarnationsIn"/>; empty from releases up to 0.5.</param>
+    /// <param name="peerIncarnations">The peer's <see cref="IncarnationsIn"/>. Releases up to 0.5 send none.</param>
     public bool IsForeign(in PeerHello hello, IReadOnlyList<ulong> peerIncarnations)
     {
         if (Membership.WasRemoved(new NodeId(hello.Node)))
@@ -105,18 +127,21 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
         var hasMet = RecordOf(Identity, hello.Node).Incarnation != 0;
         if (isIntactVoter && Membership.Members.Count == 1 && !HasLeader && !hasMet)
         {
-            // A cluster cannot grow without its only member, so a stranger is never that member's leader.
+            // This node is its cluster's only member. The cluster cannot have grown without it, so the unknown peer
+            // cannot be its leader.
             return true;
         }
 
-        // Memories also differ within one history, after disks were replaced. But then some directory is known to both.
+        // Records can also differ within one cluster, after disks were replaced. In that case both nodes still know at
+        // least one common incarnation.
         var known = IncarnationsIn(Identity).Concat(Membership.Members.Select(member => member.Incarnation));
         if (!RemembersAnotherDirectory(hello) || known.Intersect(peerIncarnations.Append(hello.Incarnation)).Any())
         {
             return false;
         }
 
-        // A new directory shares nothing with its cluster either, but it has not met the peer and has no history.
+        // A new, empty directory also shares no incarnation with its own cluster. It is not foreign, and is recognized
+        // by having neither a record of the peer nor a log.
         return hasMet || (isIntactVoter && peerIncarnations.Count > 0);
     }
 

@@ -1,9 +1,12 @@
 namespace Kvorum.Node;
 
-/// <summary>Another voter as the leader sees it.</summary>
-/// <param name="Fitness">The voter's recent report, which has its second-worst times; null if there is none.</param>
-/// <param name="IsCaughtUp">It responds, may vote, and could take over without delay.</param>
-/// <param name="AckTime">Microseconds that it takes to acknowledge an entry.</param>
+/// <summary>Another voter that the leader could transfer leadership to.</summary>
+/// <param name="Fitness">
+/// The voter's recent report, with the second-worst sample of its stalls and round trips; null if there is no recent
+/// report.
+/// </param>
+/// <param name="IsCaughtUp">Whether the voter responds, may vote, and could take over without delay.</param>
+/// <param name="AckTime">The microseconds that the voter takes to acknowledge an entry.</param>
 internal sealed record TransferCandidate(ulong Node, Fitness? Fitness, bool IsCaughtUp, long AckTime)
 {
     public int Priority => Fitness?.Priority ?? NodeOptions.LeaderPriorityDefault;
@@ -25,7 +28,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     /// </summary>
     private const long GainMin = 20_000;
 
-    // Waits, in election timeouts.
+    // These waiting times are in election timeouts.
     private const int Confirmation = 2;
     private const int DiskConfirmation = 3;
     private const int SteadyMin = 3;
@@ -45,7 +48,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private long _outdoneAt;
     private long _heldUntil;
 
-    /// <summary>This node has become leader.</summary>
+    /// <summary>Resets the per-term state when this node becomes leader.</summary>
     public void Begin(long now, bool isByTransfer)
     {
         _transferredAt = isByTransfer ? now : null;
@@ -56,8 +59,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     }
 
     /// <summary>
-    /// Follows the other voters' health, in every role. Each relapse doubles the time for which a voter must stay
-    /// healthy before its priority or latency counts.
+    /// Tracks the health of the other voters, whatever this node's role. A voter must stay healthy for some time before
+    /// it is chosen for its priority or latency, and that time doubles whenever it becomes unhealthy again.
     /// </summary>
     public void Observe(long now, IReadOnlyList<TransferCandidate> voters)
     {
@@ -81,9 +84,10 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         : 1 + (2 * voter.Priority)
             + (voters.Any(other => IsClearlyFaster(CostOf(other, own, voters), CostOf(voter, own, voters))) ? 0 : 1);
 
-    /// <param name="own">The leader's fitness, with its best times, so that noise favors keeping the leader.</param>
+    /// <param name="own">The leader's fitness, with its best samples, so that noise favours keeping the leader.</param>
     /// <param name="isBusy">
-    /// Whether the leader's load could explain its times. That load would move to any successor.
+    /// Whether the leader's load could explain its latency. A transfer would not help then, because the load would move
+    /// to the successor.
     /// </param>
     /// <returns>The transfer to start, or null to remain leader.</returns>
     public LeaderMove? Decide(long now, Fitness own, bool isBusy, IReadOnlyList<TransferCandidate> voters)
@@ -100,8 +104,8 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // Back off if the same reason recurs, since the transfer failed or did not last. A slow disk is too urgent for
-        // that.
+        // Double the pause if the same reason recurs, since the last transfer then failed or did not last. A slow disk
+        // is too urgent for that, and keeps the minimum pause.
         var (until, length) = _pauses[(int)move.Reason];
         length = move.Reason is LeaderMoveReason.SlowDisk ? PauseMin * timeout
             : Longer(length, now - until, move.Reason is LeaderMoveReason.Priority ? Confirmation : PauseMin);
@@ -143,7 +147,7 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
         long now, long elapsed, Fitness own, bool isBusy, TransferCandidate[] ready,
         IReadOnlyList<TransferCandidate> voters)
     {
-        // Both ends measure a link. Taking the lower value compensates for a clock that runs at the wrong rate.
+        // Both ends measure each link's round trip. Use the lower value, in case one node's clock runs too fast.
         (ulong, long)[] trips =
         [
             .. own.RoundTrips.Select(trip => (trip.Node, Math.Min(
@@ -160,13 +164,15 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
             return null;
         }
 
-        // A leader that is slow right after a transfer stays: an operator chose it, or leading is what makes it slow.
+        // Keep a leader that is slow right after a transfer: either an operator chose it, or being leader is what makes
+        // it slow.
         if (now - _transferredAt < Probation * timeout)
         {
             _heldUntil = now + (WaitMax * timeout);
         }
 
-        // Four busy rounds cancel one idle round of evidence, so a leader that is nearly always busy stays.
+        // Accumulate the time for which another voter has been faster. Busy time is subtracted at a quarter of its
+        // length, so a leader that is nearly always busy is kept.
         _outdoneAt = now;
         _outdoneFor = Math.Clamp(_outdoneFor + (isBusy ? -elapsed / 4 : elapsed), 0, (Confirmation + 1) * timeout);
         return !isBusy && _outdoneFor > Confirmation * timeout && now >= _heldUntil
@@ -186,7 +192,9 @@ internal sealed class LeaderChoice(ulong self, long timeout, bool movesForLatenc
     private long? CostOf(TransferCandidate voter, Fitness own, IReadOnlyList<TransferCandidate> voters) =>
         voter.Fitness is { } fitness ? CostOf(voter.Node, fitness, own, voters) : null;
 
-    /// <summary>The commit latency with this node as leader; null if it does not reach a majority.</summary>
+    /// <summary>
+    /// Estimates the commit latency with the given node as leader; null if it cannot reach a majority.
+    /// </summary>
     private long? CostOf(ulong node, Fitness fitness, Fitness own, IReadOnlyList<TransferCandidate> voters)
     {
         List<long> durable = [fitness.Sync];

@@ -12,7 +12,10 @@ internal sealed class PeerDurabilityTracker
     private readonly SortedDictionary<NodeId, PeerEntry> _entries = [];
     private (NodeId From, Term Term) _newest;
 
-    /// <summary>Starts tracking a peer's incarnation, and discards the record of any other.</summary>
+    /// <summary>
+    /// Starts tracking a peer with the given incarnation (id of its data directory). Any record of the peer with
+    /// another incarnation is discarded.
+    /// </summary>
     public void Begin(NodeId peer, ulong incarnation)
     {
         lock (_lock)
@@ -38,7 +41,8 @@ internal sealed class PeerDurabilityTracker
     }
 
     /// <summary>
-    /// Records the durable state that a message proves. Only messages sent after a sync, or by a leader, prove any.
+    /// Records the term or log index that a message proves to be durable on its sender. Only messages that are sent
+    /// after a sync, or by a leader, prove anything.
     /// </summary>
     public void Record(Message message, RaftNode raft)
     {
@@ -62,7 +66,8 @@ internal sealed class PeerDurabilityTracker
     }
 
     /// <summary>
-    /// Returns the known durable state of this incarnation of the peer; zeros if another incarnation was seen last.
+    /// Returns the term and index known to be durable on the peer; zeros if the peer last connected with a different
+    /// incarnation (id of its data directory).
     /// </summary>
     public PeerPromise Of(NodeId peer, ulong incarnation)
     {

@@ -5,17 +5,20 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Remembers durably which data directory (incarnation) each peer had when first met, or with which it was promoted. A
-/// node that comes back with another one has forgotten its votes and must not count as a voter.
+/// Durably records each peer's incarnation, the random id of its data directory, as of its first connection or its
+/// promotion. A node that returns with a different incarnation has forgotten its votes and must not count as a voter.
+/// This class also gives up this node's own vote when a handshake shows that its data was lost.
 /// </summary>
-/// <param name="newIncarnation">What this directory is called when it loses something; not used otherwise.</param>
+/// <param name="newIncarnation">The incarnation that this node's directory gets if it loses data.</param>
 internal sealed class PeerIncarnationStore(
     DataDirectory directory, ulong newIncarnation, NodeNames names, ILogger logger, Action<Input> post)
 {
-    /// <summary>Part of a refusal only if the caller's removal is committed.</summary>
+    /// <summary>The text that a handshake refusal contains only if the refused node's removal is committed.</summary>
     public const string RemovedText = "was removed from this cluster";
 
-    /// <summary>The most peers whose present directory is remembered: members, and strangers now and then.</summary>
+    /// <summary>
+    /// The most peers whose current incarnation is tracked. It allows for the members and for occasional non-members.
+    /// </summary>
     public const int PresentMax = 4 * Membership.NodesMax;
 
     private readonly Lock _lock = new();
@@ -32,16 +35,16 @@ internal sealed class PeerIncarnationStore(
 
     public NodeNames Names => names;
 
-    /// <summary>The nodes that the transport connects to. Replica's thread.</summary>
+    /// <summary>The nodes that the transport connects to. Read it only on the replica's thread.</summary>
     public ReadOnlySpan<ulong> Reachable => _reachable;
 
-    /// <summary>What peers are known to have promised.</summary>
+    /// <summary>The term and log index that each peer has shown to be durable.</summary>
     public PeerDurabilityTracker Promises { get; } = new();
 
-    /// <summary>The term and the end of the log that this process found on its disk.</summary>
+    /// <summary>The term and the last log index that this node found on its disk at startup.</summary>
     public (ulong Term, ulong LastIndex) Found { get; init; } = (ulong.MaxValue, ulong.MaxValue);
 
-    /// <summary>Why this directory has no vote; null when nothing speaks against it. Any thread.</summary>
+    /// <summary>Why this node may not vote; null if no reason is known. Thread-safe.</summary>
     public string? Reason
     {
         get => _reason;
@@ -49,7 +52,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// The other voters of the initial cluster, when this directory's log is empty: it votes once it has met them all.
+    /// The initial voters that have not connected yet, if this node started with an empty log. It votes only once all
+    /// of them have connected.
     /// </summary>
     public IReadOnlyList<ulong> Awaited
     {
@@ -61,7 +65,7 @@ internal sealed class PeerIncarnationStore(
         }
     }
 
-    /// <summary>This node hears a leader: so it knows every member, and a stranger is none.</summary>
+    /// <summary>Whether this node has a leader. It then knows every member, and can refuse unknown nodes.</summary>
     public bool HasLeader
     {
         get => _hasLeader;
@@ -73,11 +77,15 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// Without the lock: under it the disk may be waited for, and the replica reads this at every status.
+    /// The data directory's identity. It is read without the lock, because the lock may be held during disk I/O and the
+    /// replica reads this for every status update.
     /// </summary>
     public NodeIdentity Identity => directory.Identity;
 
-    /// <summary>Of this directory and the peers it has met; one list until they change. Replica's thread.</summary>
+    /// <summary>
+    /// The incarnations (ids of the data directories) of this node and of the peers that have connected. The same list
+    /// is returned until one of them changes. Read it only on the replica's thread.
+    /// </summary>
     public IReadOnlyList<(ulong Node, ulong Incarnation)> Incarnations
     {
         get
@@ -93,10 +101,12 @@ internal sealed class PeerIncarnationStore(
         }
     }
 
-    /// <summary>What a peer's entry says when it comes back with the directory we know.</summary>
+    /// <summary>
+    /// Returns a peer's voting eligibility, assuming that it reconnects with the recorded data directory.
+    /// </summary>
     public static Standing StandingOf(PeerIdentity known) => StandingOf(known, known.Incarnation);
 
-    /// <summary>Which of them this directory never met.</summary>
+    /// <summary>Returns those of the voters that have never connected to a node with this identity.</summary>
     public static IEnumerable<ulong> Unmet(NodeIdentity identity, IEnumerable<ulong> voters) =>
         voters.Where(voter => voter != identity.Node.Value && HelloRule.RecordOf(identity, voter).Incarnation == 0);
 
@@ -110,7 +120,11 @@ internal sealed class PeerIncarnationStore(
         };
     }
 
-    /// <returns>Null to let the peer in, else why not.</returns>
+    /// <summary>
+    /// Checks a peer's handshake and durably records its incarnation. If the handshake shows that this node has lost
+    /// data, this node gives up its vote.
+    /// </summary>
+    /// <returns>Null to accept the peer; otherwise the reason to close the connection.</returns>
     public string? Judge(in PeerHello hello)
     {
         lock (_lock)
@@ -136,14 +150,16 @@ internal sealed class PeerIncarnationStore(
             Remember(hello);
             if (verdict is HelloVerdict.DirectoryReplaced)
             {
-                // The incarnation changes, because a leader that never met the former directory would trust this one.
+                // Give up the vote and change the incarnation again, because a leader that never saw the former
+                // directory would otherwise trust this one.
                 GiveUpVote(LogOwnReplacement(hello));
                 return "this node's data directory was replaced; it reconnects as a new incarnation.";
             }
 
             if (verdict is HelloVerdict.PeerLags)
             {
-                // Raft goes by the membership, so this node still votes.
+                // Record the mismatch. This node still votes, because Raft gives priority to the membership, which
+                // records its current incarnation.
                 Explain(LogOwnReplacement(hello));
                 directory.Save(Identity with { MayVote = false });
                 post(new Standing(Identity.Node, MayVote: false, Identity.Incarnation));
@@ -163,7 +179,10 @@ internal sealed class PeerIncarnationStore(
         }
     }
 
-    /// <summary>Who is a member now, and with whom else this node talks.</summary>
+    /// <summary>
+    /// Updates the membership and the list of nodes that the transport connects to, and drops the records of removed
+    /// nodes.
+    /// </summary>
     public void SetMembership(Membership membership, IReadOnlyList<MemberRecord> reachable)
     {
         lock (_lock)
@@ -190,8 +209,9 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// A leader sent this node entries: the cluster has begun, and nobody can found it again. So whoever was not met
-    /// yet is not waited for; the next start, which finds those entries, would not do so either.
+    /// Stops waiting for the initial voters, because this node has received entries from a leader. The cluster has
+    /// started, so it cannot be bootstrapped a second time. After a restart, the node would find those entries and not
+    /// wait either.
     /// </summary>
     public void RecordClusterStarted()
     {
@@ -209,16 +229,16 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// This directory lost entries it had acknowledged: durably, it votes no more, and begins anew as another one.
+    /// Durably gives up this node's vote because it has lost data, and gives its directory a new incarnation (id).
     /// </summary>
-    /// <param name="reason">What shows it, for people.</param>
+    /// <param name="reason">A human-readable description of the evidence for the loss.</param>
     public void GiveUpVote(string reason)
     {
         lock (_lock)
         {
             if (_nextIncarnation == directory.Identity.Incarnation)
             {
-                _nextIncarnation++; // The directory is as old as this process.
+                _nextIncarnation++; // This process created the directory, and has already used this value for it.
             }
 
             Explain(reason);
@@ -228,8 +248,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// The log is damaged beyond mending: like <see cref="GiveUpVote"/>, and until it is repaired every start goes on
-    /// with that.
+    /// Gives up the vote because the log cannot be repaired from peers. It first marks the log as damaged, so that a
+    /// restart before the log is rebuilt continues the salvage.
     /// </summary>
     public void GiveUpLog(string reason)
     {
@@ -237,7 +257,9 @@ internal sealed class PeerIncarnationStore(
         GiveUpVote(reason);
     }
 
-    /// <summary>The peer's directory lost entries it had acknowledged: durably, its votes count no more.</summary>
+    /// <summary>
+    /// Durably records that the peer has lost entries that it acknowledged, so that its votes are ignored.
+    /// </summary>
     public void DistrustVotes(NodeId peer, ulong lostIncarnation)
     {
         lock (_lock)
@@ -247,7 +269,7 @@ internal sealed class PeerIncarnationStore(
             var incarnation = lostIncarnation != 0 ? lostIncarnation : known.Incarnation;
             if (_membership.Find(peer) is { Incarnation: not 0 } record && record.Incarnation != incarnation)
             {
-                return; // It was promoted with another directory since.
+                return; // The report is out of date: the peer has since been promoted with another incarnation.
             }
 
             if (!known.IsReplaced || known.Incarnation != incarnation)
@@ -295,7 +317,8 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// A peer has this directory now: what that means for its vote, durably before anything it says counts.
+    /// Records the incarnation (data directory id) with which a peer is connected, and reports to Raft whether the peer
+    /// may vote. The record is durable before Raft handles any of the peer's messages.
     /// </summary>
     private void RecordIncarnation(ulong node, ulong incarnation)
     {
@@ -338,8 +361,9 @@ internal sealed class PeerIncarnationStore(
     }
 
     /// <summary>
-    /// A new directory of an initial voter may be a wiped one, and so may be all it meets, while those that know better
-    /// are away. When it has met every initial voter and none knew it with another directory, the cluster is new.
+    /// Lets this node vote once every initial voter has connected. An empty directory may have been wiped, and so may
+    /// those of the first peers that connect, while the nodes that could reveal this are offline. Only if no initial
+    /// voter has recorded another directory for this node is the cluster really new.
     /// </summary>
     private void StopWaiting()
     {

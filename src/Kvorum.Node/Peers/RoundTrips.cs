@@ -14,7 +14,7 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     private readonly SortedDictionary<NodeId, Sampling> _peers = [];
     private long _nextProbe;
 
-    /// <summary>Whether the leader should begin a round for the sake of this measurement.</summary>
+    /// <summary>Whether the leader should start a read round only to measure the round-trip times.</summary>
     public bool IsProbeDue(long now)
     {
         if (now < _nextProbe)
@@ -73,8 +73,8 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
         public Term Term => term;
 
         /// <summary>
-        /// The newest round sent. It starts as null so that the first heartbeat is timed, since a leader that is too
-        /// distant to commit never starts a round.
+        /// The newest read round sent to the peer. It starts as null, so that the very first heartbeat is timed. A
+        /// leader that is too distant to commit never starts a read round, and would otherwise get no sample.
         /// </summary>
         public ulong? NewestRound { get; set; }
 

@@ -1,8 +1,9 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Measures how long the process is kept from running, by the gaps between turns of a worker that wakes every tick.
-/// Time within a turn is work and does not count. Times are in microseconds. Replica's thread.
+/// Measures how long the process is kept from running, for example by a CPU limit. The replica's loop should run once
+/// per tick, so a longer gap between two iterations (turns) is a stall. Time within a turn is work and is not counted.
+/// Times are in microseconds. Used on the replica's thread.
 /// </summary>
 internal sealed class StallMeter(long tick)
 {
@@ -18,7 +19,7 @@ internal sealed class StallMeter(long tick)
 
     public SampleWindow Stalls { get; } = new(PeerFitnessTable.SamplesMax);
 
-    /// <summary>Turns took more than half of the last round.</summary>
+    /// <summary>Whether the replica was working for more than half of the last measurement period.</summary>
     public bool IsBusy { get; private set; }
 
     public void BeginTurn(long now)
@@ -39,8 +40,9 @@ internal sealed class StallMeter(long tick)
     }
 
     /// <summary>
-    /// Records the round's stall time. Gaps count in full if they fill half of the round, and less if they are rarer: a
-    /// throttled process stalls in every scheduling period, whereas garbage collections are occasional.
+    /// Ends a measurement period (round) and records its stall time. Gaps count in full if they fill half of the
+    /// period, and less if they are rarer. A throttled process stalls in every scheduling period, whereas garbage
+    /// collections are occasional.
     /// </summary>
     public void EndRound(long now)
     {
@@ -48,7 +50,8 @@ internal sealed class StallMeter(long tick)
         var stall = Math.Min(_longest, 2 * _squares / length);
         IsBusy = 2 * _working > length;
 
-        // A stall within a turn looks like work, so a busy round cannot show that the stalls have ended.
+        // A stall during a turn is indistinguishable from work, so a busy period cannot show that the stalls have
+        // ended. Report at least the stall time of the last period that was not busy.
         _calmStall = IsBusy ? _calmStall : stall;
         Stalls.Add(Math.Max(stall, _calmStall));
         _roundBegunAt = now;

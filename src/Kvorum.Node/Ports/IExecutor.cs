@@ -19,25 +19,32 @@ public interface IExecutor
 /// <summary>Runs one component's work serially. Each call of its work function is a turn.</summary>
 public interface IWorker
 {
-    /// <summary>Makes sure a turn begins after this call. Any thread; wakes before a turn begins coalesce.</summary>
+    /// <summary>
+    /// Ensures that the worker's function runs (a turn) after this call. Several calls before the turn starts cause
+    /// only one turn. Thread-safe.
+    /// </summary>
     void Wake();
 
     /// <summary>
-    /// Ensures that a turn begins after this call, but lets the executor run it on a thread other than the worker's
-    /// own.
+    /// Ensures that the worker's function runs after this call, but lets the executor run it on a thread other than the
+    /// worker's own.
     /// </summary>
     void Wake(Handoff handoff) => Wake();
 
-    /// <summary>Waits for the running turn to end (unless called from it); no turn begins afterwards.</summary>
+    /// <summary>
+    /// Stops the worker, and waits for a running call of its function to return, unless called from that function.
+    /// </summary>
     void Stop();
 }
 
-/// <summary>Where a turn may run instead of on its worker's thread.</summary>
+/// <summary>The thread on which a woken worker may run instead of its own, which saves a context switch.</summary>
 public enum Handoff
 {
     /// <summary>On the calling thread after its current work, if that thread has a <see cref="ThreadLoan"/>.</summary>
     AfterTurn,
 
-    /// <summary>On the thread pool, behind the callers queued there, so that one turn serves them all.</summary>
+    /// <summary>
+    /// On the thread pool, behind the callers that are queued there, so that one run of the worker serves them all.
+    /// </summary>
     AfterCallers,
 }

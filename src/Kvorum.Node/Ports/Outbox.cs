@@ -7,7 +7,9 @@ namespace Kvorum.Node;
 /// Encodes messages and passes them to the transport. It reuses one buffer, so each sending thread needs its own
 /// instance.
 /// </summary>
-/// <param name="withholds">Selects messages to drop, as a network might.</param>
+/// <param name="withholds">
+/// Returns true for a message that must be dropped instead of sent. Raft treats that as network loss.
+/// </param>
 internal sealed class Outbox(ITransport transport, Func<Message, bool>? withholds = null)
 {
     private ArrayBufferWriter<byte> _frame = new(4 * 1024);

@@ -1,19 +1,24 @@
 namespace Kvorum.Node;
 
-/// <summary>Where a transport delivers what comes from peers, and asks whom to let in. Any thread.</summary>
+/// <summary>
+/// The node's interface for a transport, which delivers peers' frames to it and asks it whether to accept a connection.
+/// Thread-safe.
+/// </summary>
 public sealed class PeerGate
 {
     /// <summary>
-    /// The largest frame, in bytes, while commands keep the default limits: 4 MiB (one entry, plus room).
+    /// The largest frame while commands stay within the default limits: 4 MiB, which is one entry plus headroom.
     /// </summary>
     public const int FrameBytesMax = 4 * 1024 * 1024;
 
-    /// <summary>The largest frame accepted or sent, in bytes: 48 MiB, for a command at the ceiling.</summary>
+    /// <summary>
+    /// The largest frame that is accepted or sent: 48 MiB, enough for a command at the highest configurable size limit.
+    /// </summary>
     public const int LargeFrameBytesMax = 48 * 1024 * 1024;
 
     /// <summary>
-    /// The bytes of an incomplete frame for which <see cref="Progress"/> is called: 16 KiB, the largest TLS record. A
-    /// link that carries less in an election timeout counts as silent.
+    /// A transport calls <see cref="Progress"/> each time this many bytes of an incomplete frame have arrived. It is 16
+    /// KiB, the largest TLS record. A link that carries less within an election timeout is treated as silent.
     /// </summary>
     public const int ProgressBytes = 16 * 1024;
 
@@ -23,7 +28,7 @@ public sealed class PeerGate
     private readonly Func<ulong, ReadOnlyMemory<byte>, bool> _onFrame;
     private readonly Action<ulong> _onProgress;
 
-    /// <summary>The node in five functions, so that a transport can be tested without one.</summary>
+    /// <summary>Takes the node's operations as delegates, so that a transport can be tested without a node.</summary>
     internal PeerGate(
         Func<ulong, PeerHello> helloTo,
         Func<PeerHello, string?> judge,
@@ -38,32 +43,40 @@ public sealed class PeerGate
         _onProgress = onProgress;
     }
 
-    /// <summary>Returns the incarnations of this directory and of the peers that it has met.</summary>
+    /// <summary>
+    /// Returns the incarnations (ids) of this node's data directory and of those of the peers that have connected.
+    /// </summary>
     internal Func<IReadOnlyList<ulong>> Incarnations { get; init; } = () => [];
 
     /// <summary>
-    /// Decides from a peer's hello and incarnations whether its log belongs to another history. A transport that
-    /// carries the incarnations calls it before <see cref="Judge"/>. May block.
+    /// Decides from a peer's hello and incarnations whether the peer belongs to a different cluster that has the same
+    /// ids. A transport that carries the incarnations calls it before <see cref="Judge"/>. It may block.
     /// </summary>
     internal Func<PeerHello, IReadOnlyList<ulong>, bool> IsForeign { get; init; } = (_, _) => false;
 
-    /// <summary>The hello to send to <paramref name="peer"/>.</summary>
+    /// <summary>Returns the handshake message to send to <paramref name="peer"/>.</summary>
     public PeerHello HelloTo(ulong peer) => _helloTo(peer);
 
     /// <summary>
-    /// Judges the hello a peer sent, durably remembering its incarnation at the first meeting. May block in I/O.
+    /// Checks a peer's handshake message. On the peer's first connection, it durably records the id of the peer's data
+    /// directory, so it may block on disk I/O.
     /// </summary>
-    /// <returns>Null to go on, else why the connection must be closed (already logged).</returns>
+    /// <returns>Null to accept the connection; otherwise the reason to close it, which is already logged.</returns>
     public string? Judge(in PeerHello hello) => _judge(hello);
 
-    /// <summary>A connection to the peer works in both directions now.</summary>
+    /// <summary>Reports that the connection to the peer works in both directions.</summary>
     public void Connected(ulong peer) => _onConnection(peer, true);
 
-    /// <summary>The connection to the peer broke; said once per break.</summary>
+    /// <summary>Reports that the connection to the peer broke. Call it once per break.</summary>
     public void Lost(ulong peer) => _onConnection(peer, false);
 
-    /// <summary>A whole frame came. The gate keeps <paramref name="frame"/>: its buffer must not be reused.</summary>
-    /// <returns>False when the bytes are no message: close the connection.</returns>
+    /// <summary>
+    /// Delivers a complete frame. The node keeps a reference to <paramref name="frame"/>, so its buffer must not be
+    /// reused.
+    /// </summary>
+    /// <returns>
+    /// False if the frame is not a valid message from that peer. The transport must then close the connection.
+    /// </returns>
     public bool Receive(ulong peer, ReadOnlyMemory<byte> frame) => _onFrame(peer, frame);
 
     /// <summary>
@@ -73,7 +86,8 @@ public sealed class PeerGate
     public void Progress(ulong peer) => _onProgress(peer);
 
     /// <summary>
-    /// The same gate, where frames of a peer are lost as on their way while <paramref name="isLost"/> says so of it.
+    /// Returns a copy of this gate that simulates packet loss: it silently drops a peer's frames while
+    /// <paramref name="isLost"/> returns true for that peer.
     /// </summary>
     public PeerGate Losing(Func<ulong, bool> isLost) => new(
         _helloTo, _judge, _onConnection, (peer, frame) => isLost(peer) || _onFrame(peer, frame),

@@ -1,8 +1,8 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// The live executor. Each worker has a thread, but a <see cref="Handoff"/> lets a short turn run on the thread that
-/// asked for it, which saves a context switch. Completions run on the thread pool.
+/// The production executor. Each worker has its own thread, but a <see cref="Handoff"/> lets a short run of a worker
+/// happen on the thread that woke it, which saves a context switch. Callers' continuations run on the thread pool.
 /// </summary>
 /// <remarks>
 /// Only this class, its workers and <see cref="ThreadLoan"/> manage threads. The rest of the project uses
@@ -28,8 +28,8 @@ public sealed class ThreadExecutor : IExecutor
     public void Queue(IThreadPoolWorkItem work) => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false);
 
     /// <summary>
-    /// Checks all workers for blocked turns. It runs on the threads of periodic workers, which never run another
-    /// worker's turn.
+    /// Checks whether any worker is blocked on a borrowed thread. This runs on the threads of periodic workers, which
+    /// are never lent to other workers and so cannot be blocked by them.
     /// </summary>
     private void Supervise()
     {

@@ -1,14 +1,15 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Lends the creating thread to the <see cref="ThreadExecutor"/>: the workers that it wakes run on it in
-/// <see cref="RunWorkers"/>. A transport's reader can thus receive, write, sync and acknowledge by itself.
+/// Lends the creating thread to the <see cref="ThreadExecutor"/>: workers that this thread wakes run on it, inside
+/// <see cref="RunWorkers"/>. A transport's reader thread can thus receive entries, write and sync them, and send the
+/// acknowledgement without a context switch.
 /// </summary>
 /// <remarks>Use and dispose it on the thread that created it.</remarks>
 public sealed class ThreadLoan : IDisposable
 {
     /// <summary>
-    /// The most turns per call of <see cref="RunWorkers"/>, so that load cannot starve the thread's own work.
+    /// The most worker runs per call of <see cref="RunWorkers"/>, so that load cannot starve the thread's own work.
     /// </summary>
     private const int TurnsMax = 8;
 
@@ -22,8 +23,8 @@ public sealed class ThreadLoan : IDisposable
     private bool _isReplaced;
 
     /// <param name="startReplacement">
-    /// Starts a thread that takes over this thread's own work. It is called on any thread when a turn blocks, until it
-    /// succeeds.
+    /// Starts a new thread that takes over this thread's own work. It is called, on any thread, when a worker blocks
+    /// this thread, and is called again if it runs out of memory.
     /// </param>
     public ThreadLoan(Action startReplacement)
     {
@@ -93,7 +94,7 @@ public sealed class ThreadLoan : IDisposable
             }
             catch (OutOfMemoryException)
             {
-                // No thread could be started. This one stays in charge, and the next tick tries again.
+                // No thread could be started. This thread keeps its own work, and the next check tries again.
             }
         }
     }

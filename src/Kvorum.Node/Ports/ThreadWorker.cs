@@ -1,6 +1,9 @@
 namespace Kvorum.Node;
 
-/// <summary>A worker of the <see cref="ThreadExecutor"/>. Whichever thread claims a pending turn runs it.</summary>
+/// <summary>
+/// A worker of the <see cref="ThreadExecutor"/>. Each call of its work function is a turn. A pending turn is run by
+/// whichever thread claims it first: the worker's own, a lent thread or a pool thread.
+/// </summary>
 /// <param name="supervise">Called before each turn on the thread of a periodic worker.</param>
 #pragma warning disable CA1001 // The event has no unmanaged resource unless its wait handle is requested.
 internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Action supervise)
@@ -11,12 +14,14 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     private const int Running = 2;
 
     /// <summary>
-    /// The longest turn that may run on another thread. Longer turns indicate load or a slow disk, and run in parallel
-    /// on the worker's own thread.
+    /// A worker may run on another thread only while its recent turns took less than this. Longer turns indicate load
+    /// or a slow disk, and are better run in parallel on the worker's own thread.
     /// </summary>
     private static readonly TimeSpan ShortTurn = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>A lent thread that spends longer than this in one turn is replaced.</summary>
+    /// <summary>
+    /// If a worker occupies a borrowed thread for longer than this, a new thread takes over that thread's own work.
+    /// </summary>
     private static readonly TimeSpan BlockedTurn = TimeSpan.FromMilliseconds(25);
 
     /// <summary>The number of periods without a wake-up after which a periodic worker slows down.</summary>
@@ -33,7 +38,9 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     private volatile bool _isStopped;
     private long _begunAt;
 
-    /// <summary>The duration of the last turn, or half of the previous value if that is more.</summary>
+    /// <summary>
+    /// A decaying maximum of the turns' durations: the last duration, or half of the previous value if that is more.
+    /// </summary>
     private long _recentTicks;
     private int _state;
     private int _isSignaled;
@@ -84,7 +91,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         _turning.Exit();
     }
 
-    /// <summary>Lets the worker's own thread take the pending turn.</summary>
+    /// <summary>Wakes the worker's own thread, so that it runs the pending turn.</summary>
     public void Signal()
     {
         if (Interlocked.Exchange(ref _isSignaled, 1) == 0)
@@ -95,7 +102,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
 
     /// <summary>Runs the pending turn, unless another thread has claimed it.</summary>
     /// <param name="loan">The calling thread's loan, if that thread has other work of its own.</param>
-    /// <returns>Whether a wake came during the turn; the caller must then arrange the next one.</returns>
+    /// <returns>Whether the worker was woken during the turn. The caller must then schedule the next turn.</returns>
     public bool RunPending(ThreadLoan? loan)
     {
         if (Interlocked.CompareExchange(ref _state, Running, Pending) != Pending)
@@ -119,8 +126,8 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
     }
 
     /// <summary>
-    /// Replaces a lent thread whose turn is blocked, and moves a pending turn to the worker's own thread in case it is
-    /// stuck behind one.
+    /// Starts a replacement for a borrowed thread that this worker has blocked for too long. If this worker is still
+    /// waiting to run, also wakes its own thread, since the thread that was to run it may be blocked.
     /// </summary>
     public void Supervise()
     {
@@ -144,7 +151,7 @@ internal sealed class ThreadWorker(string name, Action turn, TimeSpan? every, Ac
         }
     }
 
-    /// <returns>False if a turn is running; its thread then arranges the next one.</returns>
+    /// <returns>False if a turn is running. The thread that runs it then schedules the next turn.</returns>
     private bool MarkPending()
     {
         _quietPeriods = 0;

@@ -1,14 +1,15 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Turns elapsed time into ticks: the only place where the replica's time comes from. Replica thread only.
+/// Converts elapsed time into ticks, and is the replica's only source of ticks. Used on the replica's thread, unless
+/// stated otherwise.
 /// </summary>
 internal sealed class TickClock(TimeProvider time, TimeSpan interval)
 {
     /// <summary>The most ticks that a delayed replica processes at once. The rest of a pause is skipped.</summary>
     public const int TicksMax = 3;
 
-    /// <summary>Pauses belong to one series unless the replica runs undisturbed for this many ticks.</summary>
+    /// <summary>A series of process pauses ends when the replica has run without a pause for this many ticks.</summary>
     internal const int SeriesTicks = 200;
 
     private readonly Lock _lock = new();
@@ -20,15 +21,15 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
     /// <summary>The two longest pauses of the current series, in ticks.</summary>
     private (long Longest, long Second) _pauses;
 
-    /// <summary>What <see cref="TakeTicks"/> would return. Any thread.</summary>
+    /// <summary>The number of ticks that <see cref="TakeTicks"/> would return now. Thread-safe.</summary>
     public long Due => Math.Clamp((time.GetTimestamp() - Volatile.Read(ref _last)) / _interval, 0, TicksMax);
 
     /// <summary>
     /// The clock for leases: ticks since startup, including the repeated pauses of a CPU-starved process. Thread-safe.
     /// </summary>
     /// <remarks>
-    /// A single pause is skipped, because it may be a clock jump, which must not expire a lease early. A pause counts
-    /// only if two of similar length occurred shortly before it.
+    /// A single pause is not counted, because it may be a clock jump, which must not expire a lease early. A pause is
+    /// counted only if two others of similar length occurred shortly before it.
     /// </remarks>
     public long Elapsed
     {
@@ -41,7 +42,7 @@ internal sealed class TickClock(TimeProvider time, TimeSpan interval)
         }
     }
 
-    /// <summary>Ticks that passed since the last call.</summary>
+    /// <summary>Returns the ticks that have passed since the last call, but at most <c>TicksMax</c>.</summary>
     public int TakeTicks()
     {
         if (time.GetTimestamp() - _last < _interval)

@@ -8,7 +8,7 @@ namespace Kvorum.Node;
 /// <see cref="ProposalGate.Decide"/>. Thread-safe. The simulator runs this code, so every wait must resume on the
 /// executor or on a timer.
 /// </summary>
-/// <param name="catchUp">Completes once this node has applied all that was committed before the call.</param>
+/// <param name="catchUp">Completes once this node has applied every entry that was committed before the call.</param>
 internal sealed class Admission(
     NodeOptions options, ProposalGate gate, IExecutor executor, TimeProvider time, StatusPublisher status,
     NodeMetrics metrics, Func<TimeSpan, long> deadlineTick, Func<TimeSpan, CancellationToken, Task> catchUp,
@@ -20,7 +20,7 @@ internal sealed class Admission(
 
     public ProposalGate Gate => gate;
 
-    /// <summary>Called with the user of each write that has to wait, and what it waits for.</summary>
+    /// <summary>Called for each write that has to wait, with the resource that it waits for and its user.</summary>
     public Action<LoadResource, string>? OnWait { get; set; }
 
     public Task<CommandResult> ProposeAsync(
@@ -104,7 +104,8 @@ internal sealed class Admission(
         var cost = gate.CostOf(command);
         for (var hasWaited = false; _stopReason is null; hasWaited = true)
         {
-            // A command with a session always needs a preview, which is the only way to detect a retry.
+            // A command with a client session always needs a preview from the applier, because only the applier can
+            // detect that it is a retry.
             var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
             if (decision.Action is GateAction.Preview)
             {
@@ -172,8 +173,8 @@ internal sealed class Admission(
     }
 
     /// <param name="outgrowsEntry">
-    /// Whether the command can use far more memory than its entry. If its caller gives up, the reservation is then kept
-    /// until the entry may have been applied.
+    /// Whether applying the command can use far more memory than its log entry. If so, and the caller times out or
+    /// cancels, the reservation is kept until the entries now in the log are applied.
     /// </param>
     private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>

@@ -64,7 +64,8 @@ internal static class EntryDescriptions
 
     private static string OfCommand(Command? command) => command switch
     {
-        // Values may be secrets, and recordings are shared. Only the tours' sample value is recorded.
+        // Values are not recorded, because they may be secrets and recordings are shared. The exception is the sample
+        // key of the dashboard's guided tours.
         Put put when put.Key.Span.SequenceEqual("tour/colour"u8) => $"put tour/colour={Key(put.Value.Span, 8)}",
         Put put => $"put {Key(put.Key.Span)}",
         Append append => $"append to {Key(append.Key.Span)}",
@@ -116,7 +117,7 @@ internal static class EntryDescriptions
             : $"delete {Key(key, 12)} to {Key(end, 12)}";
     }
 
-    /// <summary>Whether the range has all keys that begin with <paramref name="key"/>, and no other.</summary>
+    /// <summary>Whether the range contains exactly the keys that have <paramref name="key"/> as their prefix.</summary>
     private static bool IsPrefixEnd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         var last = key.LastIndexOfAnyExcept((byte)0xff);

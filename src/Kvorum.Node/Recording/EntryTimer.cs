@@ -22,7 +22,9 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
 
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long an applied entry waits for the remaining syncs and acknowledgements.</summary>
+    /// <summary>
+    /// How long the event for an applied entry is delayed, to include a late local sync and late acknowledgements.
+    /// </summary>
     private static readonly TimeSpan StragglerWait = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
@@ -75,7 +77,8 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
             }
         }
 
-        // Look up the proposal time now: under load, its slot is reused long before the entry is finished.
+        // Look up the entries' proposal times now: under load, a slot in _forwards is reused long before its entry is
+        // applied.
         if (effects.Forwarded.Count > 0)
         {
             foreach (var timing in _pending)
@@ -104,7 +107,7 @@ internal sealed class EntryTimer(Recording recording, NodeNames names)
         var first = effects.Append[0].Index;
         while (_pending.Count > 0 && _pending[^1].Entry.Index >= first)
         {
-            _pending.RemoveAt(_pending.Count - 1); // Another leader replaced it.
+            _pending.RemoveAt(_pending.Count - 1); // A new leader has overwritten this entry.
         }
 
         _appendedInWindow += (ulong)effects.Append.Count;

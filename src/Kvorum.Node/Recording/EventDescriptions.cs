@@ -4,14 +4,16 @@ using Kvorum.Raft;
 
 namespace Kvorum.Node;
 
-/// <summary>A human-readable event in a recording. Its text is a sentence whose omitted subject is this node.</summary>
+/// <summary>
+/// A human-readable event in a recording. Its text omits the subject, which is always this node, as in "leads term 3".
+/// </summary>
 /// <param name="Event">A stable, machine-readable event name (docs/formats.md, Recordings).</param>
 internal readonly record struct RecordedMessage(string Event, string Text, bool IsWarning = false)
 {
     /// <summary>The member with which contact was lost or regained.</summary>
     public NodeId? Peer { get; init; }
 
-    /// <summary>The term that the peer led when contact was lost.</summary>
+    /// <summary>The term in which the peer was leader when contact was lost; null if it was not the leader.</summary>
     public Term? LedTerm { get; init; }
 
     /// <summary>The time since the peer's last message; null if that does not indicate when contact was lost.</summary>

@@ -33,7 +33,7 @@ internal sealed class LineRing(int bytesMax)
 
     public ref readonly Line this[long number] => ref _lines[number % _lines.Length];
 
-    /// <summary>Adds a line made of three parts; together they must fit.</summary>
+    /// <summary>Adds a line that is the concatenation of three parts. Their total length must fit the buffer.</summary>
     public void Add(
         long sequence, long micros, bool isFull, ReadOnlySpan<byte> head, ReadOnlySpan<byte> fields,
         ReadOnlySpan<byte> tail)
@@ -53,7 +53,9 @@ internal sealed class LineRing(int bytesMax)
         Put(tail);
     }
 
-    /// <summary>The number of the first line with a sequence above <paramref name="after"/>.</summary>
+    /// <summary>
+    /// Returns the position of the first line whose sequence number is above <paramref name="after"/>.
+    /// </summary>
     public long FindAfter(long after)
     {
         var low = _firstLine;
@@ -130,7 +132,7 @@ internal sealed class LineRing(int bytesMax)
     }
 
     /// <param name="Micros">The line's timestamp, in microseconds.</param>
-    /// <param name="Start">Bytes that were written before this line.</param>
+    /// <param name="Start">The total bytes that were written to the buffer before this line.</param>
     /// <param name="IsFull">Whether the line is a full state rather than a delta.</param>
     public readonly record struct Line(long Sequence, long Micros, long Start, int Length, bool IsFull);
 }

@@ -30,10 +30,10 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
     /// <summary>Whether the id is this node's.</summary>
     public bool IsOwn(NodeId node) => node.Value == ownNode;
 
-    /// <summary>For recordings: the name, else "n" and the id.</summary>
+    /// <summary>Returns the node's name for recordings, or "n" followed by its id if the name is unknown.</summary>
     public string Of(NodeId node) => Find(node.Value) ?? $"n{node}";
 
-    /// <summary>For logs and errors: the name, else the id.</summary>
+    /// <summary>Returns the node's name for logs and errors, or its id if the name is unknown.</summary>
     public string NameOrId(ulong node) => Find(node) ?? $"{node:x}";
 
     /// <summary>
@@ -43,7 +43,7 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
         .Replace($"node {member.Node:x} ", $"node {member.Name} ", StringComparison.Ordinal)
         .Replace($"node {member.Node:x}.", $"node {member.Name}.", StringComparison.Ordinal));
 
-    /// <summary>E.g. "n1 n2 (from n1 n2 n3), learners n4".</summary>
+    /// <summary>Formats a membership with names, such as "n1 n2 (from n1 n2 n3), learners n4".</summary>
     public string Describe(Membership membership)
     {
         string Part(string before, ReadOnlySpan<NodeId> nodes, string after = "") =>
@@ -60,7 +60,7 @@ internal sealed class NodeNames(ulong ownNode, string ownName, IReadOnlyList<Mem
     /// <summary>Returns the node's name for recordings, or null if the id is null.</summary>
     public string? Of(NodeId? node) => node is { } known ? Of(known) : null;
 
-    /// <summary>E.g. "n1, n2 and n3".</summary>
+    /// <summary>Formats the nodes' names as a list, such as "n1, n2 and n3".</summary>
     public string List(ReadOnlySpan<NodeId> nodes)
     {
         var text = "";

@@ -22,7 +22,7 @@ internal sealed class PeerContacts(
 
     private readonly List<Contact> _contacts = [];
 
-    /// <summary>A message or a handshake has arrived.</summary>
+    /// <summary>Records that a message or a handshake has arrived from the peer.</summary>
     public void OnContact(RaftNode raft, NodeId peer, long now, bool isHandshake = false)
     {
         if (Find(peer) is not { } contact)
@@ -89,7 +89,7 @@ internal sealed class PeerContacts(
 
     private void Lose(Contact contact, long now, bool isDisconnected)
     {
-        // The last message does not indicate the time of failure if no messages were expected for a while after it.
+        // The peer's last message dates the failure only if further messages were expected soon after it.
         var isDated = (contact.ExpectedSince ?? now) - contact.ContactAt <= _silentTicksMax;
         var led = isDated && contact.ExpectedSince is not null ? contact.LedTerm : null;
         var who = names.Of(contact.Peer) + (led is null ? "" : $", the leader of term {led}");

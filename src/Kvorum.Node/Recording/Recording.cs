@@ -10,8 +10,8 @@ namespace Kvorum.Node;
 /// evicts the oldest peer messages separately from other events. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Given to a node as <see cref="NodeOptions.Recording"/> and kept by its host, so that it outlives a node that is
-/// stopped and opened again.
+/// The host creates the recording and passes it to a node as <see cref="NodeOptions.Recording"/>. It therefore survives
+/// when the node is stopped and opened again.
 /// </remarks>
 public sealed class Recording
 {
@@ -80,7 +80,7 @@ public sealed class Recording
         _newest = Micros();
     }
 
-    /// <summary>The sequence of the newest event.</summary>
+    /// <summary>The sequence number of the newest event.</summary>
     public long Newest
     {
         get
@@ -168,8 +168,8 @@ public sealed class Recording
     }
 
     /// <summary>
-    /// Returns the sequence number to read after in order to get the last <paramref name="span"/> of events, beginning
-    /// with a full state. Returns 0 if no full state is that old.
+    /// Returns the <c>after</c> argument for <c>Read</c> that yields at least the last <paramref name="span"/> of
+    /// events, starting with a full state. Returns 0 if no full state is that old.
     /// </summary>
     public long After(TimeSpan span)
     {
@@ -189,7 +189,7 @@ public sealed class Recording
         }
     }
 
-    /// <summary>Completes when there is something newer than <paramref name="after"/>.</summary>
+    /// <summary>Completes when there is an event with a sequence number above <paramref name="after"/>.</summary>
     public Task WaitAsync(long after, CancellationToken cancel)
     {
         lock (_lock)
@@ -260,7 +260,8 @@ public sealed class Recording
             var now = Micros();
             if (_fullState.Length > 0 && IsOlder(now, 2 * FullStateInterval))
             {
-                // The replica is no longer running. Repeat its last full state for readers that start here.
+                // The replica has stopped recording states. Repeat its last full state, so that a reader can start
+                // here.
                 Append("state"u8, _fullState, now, isFull: true);
             }
 

@@ -49,7 +49,7 @@ internal sealed class StateFields(NodeNames names, TimeSpan tick)
     }
 
     /// <summary>Captures the replica's current state.</summary>
-    /// <param name="ticks">The time now.</param>
+    /// <param name="ticks">The current time, in ticks.</param>
     /// <returns>Whether it has changes that are worth recording.</returns>
     public bool Update(RaftNode raft, long ticks)
     {

@@ -8,14 +8,17 @@ namespace Kvorum.Node;
 internal sealed class Backlog
 {
     /// <summary>
-    /// The most target samples kept. At this limit, a new one is added only after an old one is reached.
+    /// The most samples of the target index that are kept. At this limit, a new sample is added only after the lagging
+    /// index has reached an old one.
     /// </summary>
     internal const int SamplesMax = 4096;
 
     private readonly Queue<(LogIndex Index, long At)> _samples = new();
     private LogIndex _sampled;
 
-    /// <returns>The age of the oldest entry up to the target that is not reached, in ticks; 0 for none.</returns>
+    /// <returns>
+    /// The ticks since the target first exceeded the index that is now reached; 0 if there is no lag.
+    /// </returns>
     public long Age(long now, LogIndex target, LogIndex reached)
     {
         while (_samples.TryPeek(out var oldest) && oldest.Index <= reached)

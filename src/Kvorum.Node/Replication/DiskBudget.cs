@@ -18,7 +18,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     private const int EngineCopiesMax = 6;
 
     /// <summary>
-    /// The divisor for the log's maximum share of the total space, and for history's minimum share of the free space.
+    /// The log may use at most the total space divided by this number. History may always use at least the free space
+    /// divided by this number.
     /// </summary>
     private const int ShareDivisor = 8;
 
@@ -31,7 +32,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     private long _dataBytesMax = long.MaxValue;
 
     /// <summary>
-    /// While measurements stay below the limit: the tick at which that began, and the highest of them.
+    /// Set while the measured allowance stays below the current limit. It holds the tick at which that began and the
+    /// highest allowance measured since.
     /// </summary>
     private (long Since, long Bytes)? _shortage;
 
@@ -40,8 +42,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     private ulong _measuredIndex;
 
     /// <summary>
-    /// Returns the last computed limit for the data size. While it can matter, the snapshot worker recomputes it once a
-    /// second.
+    /// Returns the last computed limit for the data size. The snapshot worker recomputes it once a second, as long as
+    /// entries are being applied or there is history that could be dropped.
     /// </summary>
     public long DataBytesMax(long now)
     {
@@ -70,7 +72,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
     /// </summary>
     private long Follow(long now, long allowed, long free)
     {
-        // Trimming frees no space unless a snapshot of the remaining data, or a merge's next file, fits on the disk.
+        // Do not lower the limit if trimming could free no space. It frees space only if the disk can hold a snapshot
+        // of the remaining data or, for an on-disk engine, the next file of a merge.
         var needed = machine.Engine.KeepsRecords ? options.WalSegmentBytes : allowed;
         if (allowed >= _dataBytesMax || needed > free)
         {
@@ -101,7 +104,8 @@ internal sealed class DiskBudget(NodeOptions options, KvMachine machine, Replica
         var share = (space - logBytes - (ExtraSegments * segment))
             / (engine.KeepsRecords ? EngineCopiesMax : CopiesMax);
 
-        // The snapshot that frees the old files must fit beside them.
+        // With the memory engine, old files are deleted only after a new snapshot is written, so that snapshot must fit
+        // in the free space.
         return Math.Max(
             engine.KeepsRecords || share <= free ? share : free / 2,
             HistoryTrimmer.LimitThatKeeps(live + Math.Max(MemoryArbiter.HistoryBytesMin, free / ShareDivisor)));

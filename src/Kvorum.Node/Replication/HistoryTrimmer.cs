@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Compacts the oldest history when this node's quota, memory or disk would otherwise run out, or its clients need
-/// the memory. Every member does so for its own limits, so the tightest one decides. Replica's thread.
+/// Compacts the oldest history when this node's quota, memory or disk would otherwise run out, or when its clients need
+/// the memory. Every member proposes compactions for its own limits, so the member with the tightest limit decides.
+/// Used on the replica's thread.
 /// </summary>
 /// <remarks>
 /// A step is 1/32 of the limit. When the data comes within two steps of the limit, it is trimmed to three steps below
@@ -28,7 +29,10 @@ internal sealed class HistoryTrimmer(
     /// <summary>The pending query for the revision to compact at.</summary>
     private Task<long>? _found;
 
-    /// <summary>The last compaction proposed, which may be lost, and when the engine was last asked.</summary>
+    /// <summary>
+    /// The revision of the last compaction proposed, and the tick of that proposal or of the last query for a revision.
+    /// The proposal may have been lost.
+    /// </summary>
     private (long Revision, long Tick) _last = (0, long.MinValue / 2);
 
     /// <summary>The size to which the data must shrink for a waiting write to fit.</summary>
@@ -51,7 +55,8 @@ internal sealed class HistoryTrimmer(
         var engineBytesMax = state.Memory.ForEngine(raft);
         if (state.Applier.IsShortOfMemory || now < _packsUntil || _engine.BytesUsed > engineBytesMax)
         {
-            // Poll maintenance: writers are waiting, and the engine is not notified when a reader releases its view.
+            // Wake the applier to retry maintenance: writers are waiting for memory, and the engine is not notified
+            // when a reader releases its view.
             state.Worker.Wake();
         }
 

@@ -11,9 +11,9 @@ internal readonly record struct Vitals(
     bool HasLeader, bool IsLeader, bool IsAlone);
 
 /// <summary>
-/// Decides whether this node is impaired, and whether it refuses requests so that clients fail over. Ages are counted
-/// in ticks, which skip process pauses, so a pause alone causes no impairment. The replica's thread updates it, and any
-/// thread may read the result.
+/// Decides whether this node is impaired, meaning that its disk is full or hung or that it lags far behind, and whether
+/// it refuses requests so that clients fail over. Ages are counted in ticks, which skip process pauses, so a pause
+/// alone causes no impairment. The replica's thread updates it, and any thread may read the result.
 /// </summary>
 internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
 {
@@ -35,7 +35,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     private long _warnedAt = long.MinValue / 2;
 
     /// <summary>
-    /// The number of ticks during which a leader was known. Only these count as lag, since catching up needs a leader.
+    /// The number of ticks during which a leader was known. Lag is measured on this clock, since a node cannot catch up
+    /// without a leader.
     /// </summary>
     private long _ledTicks;
     private long _syncTicks;
@@ -60,8 +61,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
     public bool IsLagging => _isLagging;
 
     /// <summary>
-    /// The timeout above which a request waits instead of being refused, since the node may catch up in time. It is
-    /// effectively infinite if the disk is full or hung.
+    /// A request with a longer timeout than this waits instead of being refused, since the node may catch up in time.
+    /// If the disk is full or hung, the value is effectively infinite, so that all requests are refused.
     /// </summary>
     public long PatienceTicks => Volatile.Read(ref _patienceTicks);
 
@@ -103,8 +104,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         _since = _impairment is Impairment.None ? now : _since;
         _impairment = Diagnose(vitals);
 
-        // Refuse only if another member can do better. That is not the case if the leader's disk is at fault. With a
-        // follower's disk, it is the case only once the others have committed entries that this node lacks.
+        // Refuse requests only if another member could serve them better. If the leader's disk is full or hung, none
+        // can. If a follower's disk is, the others can only once they have committed entries that this node lacks.
         _isRefusing = !vitals.IsAlone && _impairment switch
         {
             Impairment.None => false,
@@ -117,8 +118,8 @@ internal sealed class ImpairmentDetector(NodeOptions options, ILogger logger)
         _isRefusingWrites = _isRefusing || (_impairment is Impairment.DiskFull && !vitals.IsLeader && !vitals.IsAlone);
         var lagTicks = Math.Max(_applyTicks, _behindTicks);
 
-        // Large entries count as lag in advance: a renewal would wait behind all those that this node has yet to
-        // receive.
+        // Also treat the node as lagging for an election timeout after a large entry. A lease renewal would have to
+        // wait behind all the large entries that this node has yet to receive.
         _isLagging = !vitals.IsLeader && (_isRefusingWrites || lagTicks >= options.ElectionTicks / 2
             || now - _largeEntryAt < options.ElectionTicks);
         var isDisk = _impairment is Impairment.DiskFull or Impairment.DiskHung;

@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Reports this node's fitness to the other members, and on a leader carries out what <see cref="LeaderChoice"/>
-/// decides. Times are in microseconds. Replica's thread.
+/// Measures this node's fitness to lead (disk, scheduling and network latency) and reports it to the other members. On
+/// a leader, it also starts the transfers that <see cref="LeaderChoice"/> decides on. Times are in microseconds. Used
+/// on the replica's thread.
 /// </summary>
 internal sealed class LeaderBalancer(
     NodeOptions options, RaftNode raft, KvMachine machine, ReplicaLog log, ReplicaPeers peers,
@@ -104,8 +105,8 @@ internal sealed class LeaderBalancer(
     }
 
     /// <summary>
-    /// Measures each peer's acknowledgement latency. This needs no fitness reports, so it can also compare disks with
-    /// older builds.
+    /// Measures each peer's acknowledgement latency. This needs no fitness reports, so it also works for peers with
+    /// older builds, which send none.
     /// </summary>
     private void TimeAcks(long now)
     {

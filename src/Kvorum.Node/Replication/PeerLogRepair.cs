@@ -60,10 +60,12 @@ internal sealed class PeerLogRepair
         _mender.Peers = [.. _peers.Select(peer => peer.Node)];
     }
 
-    /// <summary>Ticks since the start: the node's logical time, which the replica takes over. Any thread.</summary>
+    /// <summary>
+    /// The node's logical time: the ticks since startup. The replica continues from this value. Thread-safe.
+    /// </summary>
     public long Now => Volatile.Read(ref _now);
 
-    /// <summary>The incarnation that this node presents in its handshakes.</summary>
+    /// <summary>The incarnation (id of the data directory) that this node presents in its handshakes.</summary>
     public ulong AnnouncedIncarnation { get; private set; }
 
     /// <summary>A human-readable status: which entries are missing, and which peer is asked for them.</summary>
@@ -141,8 +143,8 @@ internal sealed class PeerLogRepair
     }
 
     /// <summary>
-    /// Updates the peer list from a membership notice. Members that have joined or moved may be the only ones with the
-    /// missing entries.
+    /// Updates the peer list from a membership notice. Members that have joined or changed their address may be the
+    /// only ones that have the missing entries.
     /// </summary>
     private void Learn(MembershipNotice notice)
     {

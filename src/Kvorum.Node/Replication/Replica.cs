@@ -4,14 +4,14 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The event loop that connects the Raft algorithm (<see cref="RaftNode"/>) to the network, the disk and the state
-/// machine. <see cref="Turn"/> feeds it the queued messages, ticks and client requests, and <see cref="Step"/> carries
-/// out the effects of each.
+/// The event loop that connects the Raft algorithm (<see cref="RaftNode"/>), which does no I/O, to the network, the
+/// disk and the state machine. Each iteration, <see cref="Turn"/>, feeds Raft the queued messages, ticks and client
+/// requests. <see cref="Step"/> passes in one input and carries out the effects that Raft returns.
 /// </summary>
 /// <remarks>
 /// The loop does not wait for those effects. The transport sends messages, <see cref="LogWriter"/> makes entries
-/// durable, and <see cref="Applier"/> applies them, and their results return through the inbox as further inputs.
-/// <see cref="KvorumNode"/> creates these parts and runs one turn at a time.
+/// durable, and <see cref="Applier"/> applies committed entries. Their results return through the inbox as further
+/// inputs. <see cref="KvorumNode"/> creates these parts and never runs two iterations at once.
 /// </remarks>
 internal sealed class Replica
 {
@@ -21,11 +21,15 @@ internal sealed class Replica
     /// </summary>
     private const int StatusTicksMax = 10;
 
-    /// <summary>The log space that a lease renewal needs. With less, renewals count as impossible.</summary>
+    /// <summary>
+    /// The log space that one lease renewal needs. A leader with less space does not expire leases, since clients could
+    /// not renew them.
+    /// </summary>
     private const int RenewalBytes = 256;
 
     /// <summary>
-    /// Renewals are acknowledged early once applying has stalled for the election timeout divided by this number.
+    /// Once applying has stalled for the election timeout divided by this number, committed lease renewals are
+    /// acknowledged before they are applied.
     /// </summary>
     private const int EarlyRenewalDivisor = 4;
 
@@ -49,8 +53,8 @@ internal sealed class Replica
     private readonly MemberRecord[] _contacts;
 
     /// <summary>
-    /// The index that must be applied before log growth triggers a snapshot, which would delay the disk reads of the
-    /// startup replay.
+    /// The end of the log to replay at startup, or 0 if that log fits in memory. Log growth triggers no snapshot until
+    /// this index is applied, because writing a snapshot would delay the replay's disk reads.
     /// </summary>
     private readonly LogIndex _replayEnd;
 
@@ -64,8 +68,8 @@ internal sealed class Replica
     private ulong _incarnation;
     private long _now;
 
-    /// <param name="now">The ticks that passed while the log was repaired.</param>
-    /// <param name="incarnation">The incarnation that this node has presented in its handshakes.</param>
+    /// <param name="now">The initial logical time: the ticks that passed during a log repair, or 0.</param>
+    /// <param name="incarnation">The id of the data directory that this node has presented in its handshakes.</param>
     public Replica(
         NodeOptions options, RaftNode raft, TimeProvider time, TickClock clock, long now, ulong incarnation,
         ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaPeers peers,
@@ -94,7 +98,7 @@ internal sealed class Replica
         _maintenance = new StateMaintenance(options, log, state, requests, diagnostics);
     }
 
-    /// <summary>Ticks since the start: the node's logical time. Any thread.</summary>
+    /// <summary>The node's logical time: the ticks since startup. Thread-safe.</summary>
     public long Now => Volatile.Read(ref _now);
 
     /// <summary>Runs one iteration of the loop. Returns whether the caller should publish a new status.</summary>
@@ -107,7 +111,7 @@ internal sealed class Replica
         var leader = _raft.Leader;
 
         UpdateCommitInterest();
-        ProcessInputs(); // Inputs come first, so that after a pause a queued heartbeat prevents an election timeout.
+        ProcessInputs(); // Inputs precede ticks, so that after a pause a queued heartbeat prevents an election.
         ProcessTicks(ticks);
         CollectRequests();
         SubmitProposals();
@@ -172,7 +176,9 @@ internal sealed class Replica
         }
     }
 
-    /// <summary>Takes over the requests that clients have queued since the last turn.</summary>
+    /// <summary>
+    /// Collects the writes, reads and admin requests that clients have queued since the last iteration.
+    /// </summary>
     private void CollectRequests()
     {
         _requests.Proposals.TakeSubmitted();
@@ -206,8 +212,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Updates the state kept about peers, such as their incarnations and durable progress, before Raft handles an
-    /// input. Also reconnects if this node's own incarnation changed.
+    /// Updates what this node knows about its peers, such as the ids of their data directories (incarnations) and their
+    /// durable progress, before Raft handles an input. Also reconnects if this node's own incarnation has changed.
     /// </summary>
     private void TrackPeers(Input input)
     {
@@ -260,6 +266,9 @@ internal sealed class Replica
         }
     }
 
+    /// <summary>
+    /// Advances logical time by one tick: first for Raft, then for request deadlines, sessions, leases and maintenance.
+    /// </summary>
     private void OnTick()
     {
         Volatile.Write(ref _now, _now + 1);
@@ -292,7 +301,8 @@ internal sealed class Replica
 
     private void TimeLeases()
     {
-        // A follower uses its own free space as an estimate of the leader's, since disks tend to fill up together.
+        // Leases are extended for periods in which clients could not renew them, such as when the leader's disk is
+        // full. A follower cannot see that disk and uses its own as an estimate, since disks tend to fill up together.
         var isLeader = _raft.Role is Role.Leader;
         var isRenewable = isLeader ? _log.Space.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Space.IsFull;
         var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
@@ -340,8 +350,8 @@ internal sealed class Replica
         _hasActivity |= hasChanged;
         _requests.Relay.Tick(_now, _raft.Leader?.Value, detector.IsLagging);
 
-        // Fail waiting requests early, except writes behind a stalled apply: those are committed, so their results are
-        // worth waiting for.
+        // On an impaired node, fail the waiting requests early, so that clients can try another member. Writes that
+        // only wait for a stalled apply are spared: they are committed, so their results are worth waiting for.
         if (detector.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
         {
             _requests.Reads.Expire(_now + detector.PatienceTicks, new NodeImpairedException(detector.Impairment));
@@ -353,13 +363,17 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Whether requests can be sent to the leader. A follower may receive from it before its own outgoing connection is
-    /// up, which Raft cannot see. A request forwarded then would be lost, and is never resent.
+    /// Whether requests can be sent to the leader. A follower may receive the leader's messages before its own outgoing
+    /// connection is up, and Raft cannot see that. A request forwarded at that time would be lost, because it is never
+    /// resent.
     /// </summary>
     private bool CanReachLeader() => _raft.Leader is { } leader
         && (leader == _raft.Node || !_peers.Transport.ReportsConnections
             || _diagnostics.Status.IsConnected(leader.Value));
 
+    /// <summary>
+    /// Passes the queued writes to Raft in batches. Raft appends them on a leader, and forwards them on a follower.
+    /// </summary>
     private void SubmitProposals()
     {
         while (_requests.Proposals.Next(CanReachLeader()) is { } propose)
@@ -397,6 +411,7 @@ internal sealed class Replica
         return bytes;
     }
 
+    /// <summary>Asks Raft for one read index that serves all queued linearizable reads (thesis §6.4).</summary>
     private void SubmitReads()
     {
         while (_requests.Reads.Next(_raft.Leader is not null) is { } barrier)
@@ -476,8 +491,9 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Steps Raft. On a leader it also sets the catch-up target after a restart, since its first commit covers all
-    /// entries committed before its election (paper §8).
+    /// Passes one input to Raft. On a leader, it also sets the index that a restarted node must apply before it serves
+    /// local reads. The leader's first commit serves for that, since it covers all entries committed before its
+    /// election (paper §8).
     /// </summary>
     private Effects StepCore(Input input)
     {
@@ -507,8 +523,9 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Durably gives up the vote if Raft found that this node lost entries. This must precede the reply: the leader
-    /// then discards the acknowledgements, so the loss would be undetectable after a restart.
+    /// Durably gives up this node's vote if Raft found that it has lost acknowledged entries. This must happen before
+    /// the loss is reported to the leader. The leader then forgets those acknowledgements, so after a restart this node
+    /// could not detect the loss again.
     /// </summary>
     private void GiveUpVote(Effects effects)
     {
@@ -524,6 +541,9 @@ internal sealed class Replica
         }
     }
 
+    /// <summary>
+    /// Truncates the log's files after a snapshot, or requests a snapshot once the log has grown enough (paper §7).
+    /// </summary>
     private void Compact(Input input, Effects effects)
     {
         switch (input)
@@ -548,7 +568,7 @@ internal sealed class Replica
         }
     }
 
-    /// <summary>Asks for a snapshot now, whatever the log's size. Any thread.</summary>
+    /// <summary>Requests a snapshot now, whatever the log's size. Thread-safe.</summary>
     public void RequestSnapshot()
     {
         _state.Applier.RequestCapture(_log.TakeSnapshot);
@@ -557,7 +577,8 @@ internal sealed class Replica
 
     private void OnLeaderChanged(LeaderChanged changed, Input input)
     {
-        // The leader timed out. Reset its connection to discard forwarded requests that may still be in flight.
+        // If the old leader timed out while forwarded requests were pending, reset its connection. That discards
+        // requests still in flight, which could otherwise be executed long after their callers have given up.
         if (input is Tick && _leader is { } silent && silent != _raft.Node
             && (_requests.Proposals.AwaitsLeader || _requests.Admin.AwaitsLeader))
         {

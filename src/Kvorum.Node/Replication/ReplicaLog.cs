@@ -7,7 +7,10 @@ internal sealed record ReplicaLog(
     LogWriter Writer, IWorker WriterWorker, SnapshotWorker Snapshots, IWorker SnapshotsWorker, LogCompactor Compactor,
     LogSpace Space, SyncLatencyTracker Syncs, DelayedTruncations Truncations)
 {
-    /// <summary>The longest a sync may take on a leader: never less than half an election timeout.</summary>
+    /// <summary>
+    /// Returns the sync latency above which a leader's disk counts as slow: the configured limit, but at least half an
+    /// election timeout.
+    /// </summary>
     public static TimeSpan SlowLimitOf(NodeOptions options)
     {
         var half = options.TickInterval * options.ElectionTicks / 2;
@@ -40,7 +43,10 @@ internal sealed record ReplicaLog(
         }
     }
 
-    /// <summary>Deletes the log up to an entry that a durable snapshot covers, now or after the delay.</summary>
+    /// <summary>
+    /// Deletes the log up to an entry that a durable snapshot covers. Unless it is urgent, this is delayed by
+    /// <c>NodeOptions.LogCutDelay</c>.
+    /// </summary>
     public void Truncate(EntryId kept, bool isUrgent)
     {
         if (!Truncations.TryDelay(kept, isUrgent))

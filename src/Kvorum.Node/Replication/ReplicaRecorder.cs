@@ -60,7 +60,7 @@ internal sealed class ReplicaRecorder
         _credit = MessagesAtOnceMax * _messageMicros;
         _state = new StateFields(_names, options.TickInterval);
 
-        // The simulator records its faults itself.
+        // Do not track contact with peers in the simulator, which records its injected faults itself.
         _contacts = recordsAllMessages ? null : new PeerContacts(
             new NodeId(options.Node), options.ElectionTicks, options.TickInterval, _names, note => Record(note));
     }
@@ -195,8 +195,8 @@ internal sealed class ReplicaRecorder
 
             if (EventDescriptions.Of(events[i], _names, silence, _state.IsLeading) is { } note)
             {
-                // Keep repeats out of the history: a node without a majority starts and abandons pre-votes
-                // continuously.
+                // Keep repeated pre-votes out of the long-term event history, because a node without a majority starts
+                // and abandons them continuously.
                 var isPreVote = events[i] is CampaignStarted { IsPreVote: true };
                 var isRepeat = _hasPreVoted && (isPreVote || events[i] is RoleChanged { Role: Role.Follower });
                 _hasPreVoted = isPreVote || isRepeat;

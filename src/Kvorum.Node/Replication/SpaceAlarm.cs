@@ -14,7 +14,8 @@ internal sealed class SpaceAlarm(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
 {
     /// <summary>
-    /// The alarm is cleared only when the quota divided by this number is free, so that it does not flap.
+    /// The alarm is cleared only when the free space is at least the quota divided by this number, so that it does not
+    /// flap.
     /// </summary>
     private const int FreeDivisor = 32;
 
@@ -59,7 +60,8 @@ internal sealed class SpaceAlarm(
             return;
         }
 
-        state.Worker.Wake(); // Poll maintenance: the engine is not notified when a reader releases old rows.
+        // Wake the applier to retry maintenance, because the engine is not notified when a reader releases old rows.
+        state.Worker.Wake();
         if (_since is null)
         {
             ConfirmFirst(now);
@@ -81,8 +83,9 @@ internal sealed class SpaceAlarm(
 
     /// <summary>
     /// Returns the command that clears an obsolete alarm, or null. A node clears its own alarm once it has space. A
-    /// leader also clears that of a removed member and, if the leader has space, that of a disconnected member, which
-    /// can raise it again. An alarm without a node id is an operator's, and is never cleared here.
+    /// leader also clears a removed member's alarm. If the leader has space, it clears a disconnected member's too,
+    /// since that member can raise it again. An alarm without a node id was raised by an operator, and is never cleared
+    /// here.
     /// </summary>
     private SetAlarm? Obsolete(RaftNode raft, bool hasSpace)
     {

@@ -21,7 +21,10 @@ internal sealed class StateMaintenance(
     private long _leaderSeenAt;
     private (LogIndex Applied, EntryId Last) _saved;
 
-    /// <summary>The sender of a node's own commands.</summary>
+    /// <summary>
+    /// Returns the identity for the commands that a node proposes itself: a trusted one with authentication, otherwise
+    /// none.
+    /// </summary>
     public static AuthIdentity? SenderOf(KvMachine machine) => machine.Auth.IsEnabled ? AuthIdentity.Trusted : null;
 
     public void OnTick(long now, RaftNode raft)
@@ -33,7 +36,8 @@ internal sealed class StateMaintenance(
             requests.Proposals.Add(new Compact(revision) { Identity = SenderOf(state.Machine) });
         }
 
-        // Any node may propose this expiry, because it may have less memory than the leader.
+        // Expire idle sessions early if they use too much memory. Any node may propose that, because it may have less
+        // memory than the leader.
         var isShort = raft.Leader is not null && state.Machine.SessionBytes > options.Memory.SessionPressureBytes;
         if (_sessions.Tick(now, isShort, state.Applier.StateHash) is { } expire)
         {

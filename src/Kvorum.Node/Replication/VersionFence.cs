@@ -6,9 +6,10 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Raises the cluster version in two phases. First every member fences its data directory, so that older builds cannot
-/// open it; a fence spreads to all peers that support it. Then the leader proposes <see cref="SetClusterVersion"/>. A
-/// member that is rolled back in between delays the second phase and keeps working.
+/// Raises the cluster version in two phases. First every member "fences" its data directory: it durably marks it as
+/// requiring the new version, so that older builds cannot open it. A fence spreads to all peers that support that
+/// version. Then the leader proposes <see cref="SetClusterVersion"/>. A member that is rolled back to an older build
+/// before it is fenced keeps working, and delays the second phase.
 /// </summary>
 internal sealed class VersionFence
 {
@@ -70,11 +71,11 @@ internal sealed class VersionFence
         }
     }
 
-    /// <summary>Why the peer's build is too old; null if it is not.</summary>
+    /// <summary>Returns the reason to refuse a peer whose build is too old, or null to accept it.</summary>
     /// <remarks>
-    /// A lagging node may not know that the cluster version was raised. By then all incarnations that it knows are
-    /// fenced, so an old build can only connect with an unknown one. Those are therefore checked against this node's
-    /// own fence.
+    /// A lagging node may not know that the cluster version was raised. By then, every member's data directory requires
+    /// the new version, so an old build can only connect with a directory that this node has not seen. Such a peer must
+    /// therefore support the version that this node's own directory requires.
     /// </remarks>
     public string? Refusal(PeerHello hello)
     {
@@ -87,7 +88,10 @@ internal sealed class VersionFence
             : null;
     }
 
-    /// <summary>Records an accepted hello, and adopts the peer's fence before any of its data arrives.</summary>
+    /// <summary>
+    /// Records an accepted handshake. If the peer's directory requires a higher version, this node's directory is
+    /// marked to require it too, before any of the peer's data arrives.
+    /// </summary>
     /// <returns>Null, or why the connection must be closed.</returns>
     public string? Accept(PeerHello hello)
     {
@@ -123,8 +127,9 @@ internal sealed class VersionFence
     }
 
     /// <summary>
-    /// Whether to drop a message that could give a peer data of a newer version than its fence. A node that connected
-    /// before it became a member may have escaped both the wait for all fences and the handshake check.
+    /// Whether to drop a message that could give a peer data of a newer version than its directory requires (its
+    /// fence). The leader normally waits for all members' fences, and the handshake refuses old builds. A node that
+    /// connected before it became a member may have escaped both checks.
     /// </summary>
     public bool Withholds(Message message)
     {
@@ -143,7 +148,10 @@ internal sealed class VersionFence
             && (fence < _machine.ClusterVersion || (message is AppendEntries append && RaisesAbove(append, fence)));
     }
 
-    /// <summary>Starts the first phase, which cannot be undone.</summary>
+    /// <summary>
+    /// Starts the first phase of an upgrade, in which the data directories are marked as requiring the version. This
+    /// cannot be undone.
+    /// </summary>
     public void Raise(int version)
     {
         lock (_lock)
@@ -153,10 +161,10 @@ internal sealed class VersionFence
         }
     }
 
-    /// <summary>Advances both phases. Replica's thread.</summary>
+    /// <summary>Advances both phases of an upgrade. Runs on the replica's thread.</summary>
     /// <param name="reachable">
-    /// The transport's peers. For a joining node they include its contacts, because it receives no membership until the
-    /// leader knows its fence.
+    /// The transport's peers. For a joining node they include the nodes that it was told to contact, because it
+    /// receives no membership until the leader knows which version its directory requires.
     /// </param>
     /// <returns>The command to propose, if any.</returns>
     public SetClusterVersion? Turn(RaftNode raft, ReadOnlySpan<ulong> reachable, long now)
@@ -198,7 +206,8 @@ internal sealed class VersionFence
 
     /// <summary>
     /// Starts a new cluster at the highest version that all initial members support, once all have connected. A wiped
-    /// member of an existing cluster does not do so, because it loses its vote when a peer recognizes it.
+    /// member of an existing cluster never does this, because it loses its vote as soon as a peer reports its former
+    /// directory.
     /// </summary>
     private void Bootstrap(ulong node, int supported)
     {
@@ -247,7 +256,9 @@ internal sealed class VersionFence
                 var asks = peer.Required < version && now >= peer.AskAt;
                 if (peer.Supported < _machine.ClusterVersion)
                 {
-                    _peers.Remove(node); // It connected before the version rose, and must repeat its handshake.
+                    // The peer's build is too old for the raised version. Reset its connection, so that the handshake
+                    // refuses it.
+                    _peers.Remove(node);
                     (work ??= []).Add((node, null));
                 }
                 else if (peer.Supported >= version && (asks || peer.WantsReply))

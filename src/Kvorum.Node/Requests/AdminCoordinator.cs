@@ -78,7 +78,7 @@ internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulon
         switch (outcome.Result)
         {
             case AdminResult.Accepted when request.IsDryRun:
-                Finish(request, request.Plan! with { Refusal = null }); // Next set the plan.
+                Finish(request, request.Plan! with { Refusal = null }); // Plan was set when Next submitted the request.
                 break;
             case AdminResult.Accepted when request.Change is null:
                 request.AcceptedBy = request.SentTo;
@@ -152,7 +152,7 @@ internal sealed class AdminCoordinator(IExecutor executor, NodeNames names, ulon
             if (raft.IsRemoved && request.Change is { Kind: MembershipChangeKind.Remove } change
                 && change.Node == raft.Node)
             {
-                Finish(request, request.Plan!); // Next set the plan.
+                Finish(request, request.Plan!); // Plan was set when Next submitted the request.
             }
             else if (raft.CommitIndex < entry.Index || raft.CommittedMembership.IsJoint)
             {

@@ -4,7 +4,7 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Completes callers' tasks on the executor, in batches of up to <see cref="BatchMax"/>. One work item thus serves many
-/// callers, and no continuation runs in a worker's turn. Not thread-safe: each component has its own instance.
+/// callers, and no caller's continuation runs inside a worker. Not thread-safe: each component has its own instance.
 /// </summary>
 internal sealed class CompletionBatcher(
     IExecutor executor, ReadableEngine engine, TimeProvider time, NodeMetrics metrics)
@@ -141,13 +141,16 @@ internal sealed class CompletionBatcher(
             }
             catch (Exception e) when (e is IOException or EngineCorruptException)
             {
-                // The result already marks its rows as missing, and the engine reports its own corruption.
+                // Return the result without its rows, which it already marks as missing. The engine reports corruption
+                // itself.
                 return result;
             }
         }
     }
 
-    /// <summary>Runs confirmed queries on one view opened after all of them were confirmed and applied.</summary>
+    /// <summary>
+    /// Runs a batch of linearizable reads on one shared view, which is opened after all their read indexes are applied.
+    /// </summary>
     private sealed class ReadWork(ReadableEngine engine) : IThreadPoolWorkItem
     {
         private (PendingRead Read, Exception? Error)[] _items = new (PendingRead, Exception?)[8];

@@ -16,15 +16,18 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
 
     public long AskedAt { get; } = askedAt;
 
-    /// <summary>The command, if it may be a retry whose first result was too large for its session to keep.</summary>
+    /// <summary>
+    /// The command, kept if it may be a retry whose original result was too large for its session to cache. The
+    /// result's rows are then read again.
+    /// </summary>
     public Command? Retryable { get; init; }
 
     /// <summary>The times of the proposal's stages; null unless it is traced.</summary>
     public ProposalTimeline? Timeline { get; init; }
 
     /// <summary>
-    /// Whether this is a renewal whose result the leader can send directly, so that it need not fail when this node is
-    /// impaired.
+    /// Whether this is a lease renewal that may also be relayed to the leader, which then sends the result directly.
+    /// Such a renewal need not fail when this node is impaired.
     /// </summary>
     public bool IsRelayed { get; set; }
 

@@ -44,7 +44,8 @@ internal sealed class PendingReads
     }
 
     /// <summary>
-    /// The reads of a request may run once <paramref name="index"/> is applied: now, or later by <see cref="Applied"/>.
+    /// Records the read index of a request and returns the number of its reads. They run at once if
+    /// <paramref name="index"/> is applied, and otherwise in a later call of <see cref="Applied"/>.
     /// </summary>
     public int Confirm(ulong requestId, LogIndex index, CompletionBatcher completions)
     {

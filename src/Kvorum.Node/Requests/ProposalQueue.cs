@@ -3,8 +3,9 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The part of <see cref="Proposals"/> that carries commands from any thread to the replica, and bounds those that are
-/// not in the log yet. Commands are encoded into shared chunks, so a waiting proposal costs no buffer of its own.
+/// The part of <see cref="Proposals"/> that carries commands from any thread to the replica, and limits the commands
+/// that are not in the log yet. Commands are encoded into shared chunks, so a small proposal needs no buffer of its
+/// own.
 /// </summary>
 /// <param name="inbox">The replica's inbox. Once it is closed, this queue also refuses commands.</param>
 internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long bytesMax)
@@ -79,7 +80,8 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
     }
 
     /// <summary>
-    /// Counts commands against the limits that bypass the queue: the node's own, and those that the leader refused.
+    /// Charges commands that bypass this queue to its limits. These are the node's own commands, and those that are
+    /// retried after the leader refused them.
     /// </summary>
     public void Hold(long bytes, int callers = 1)
     {

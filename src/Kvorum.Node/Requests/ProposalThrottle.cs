@@ -14,7 +14,10 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
 
     public long Now { get; private set; }
 
-    /// <summary>This node's entries that have yet to cross a link from the leader, in bytes.</summary>
+    /// <summary>
+    /// The bytes of this node's large writes that are in the leader's log but not yet replicated: to a quorum if this
+    /// node is the leader, otherwise to this node.
+    /// </summary>
     public long AppendedBytes { get; private set; }
 
     /// <param name="forwardedBytes">
@@ -28,7 +31,9 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
         _link.Age((ulong)now);
     }
 
-    /// <summary>Commands of this node became entries up to <paramref name="last"/>.</summary>
+    /// <summary>
+    /// Records that large commands of this node were appended as the entries up to <paramref name="last"/>.
+    /// </summary>
     public void OnAppended(LogIndex last, long bytes)
     {
         _appended.Enqueue((last, bytes));
@@ -42,7 +47,7 @@ internal sealed class ProposalThrottle(long bytesMax, int heartbeatTicks)
     /// </summary>
     public void OnResponse(long sentAt, long bytesAhead) => _link.Sample((ulong)sentAt, bytesAhead, (ulong)Now);
 
-    /// <param name="sent">See <see cref="RaftNode.SentIndex"/>.</param>
+    /// <param name="sent">The last index that has been replicated (<see cref="RaftNode.SentIndex"/>).</param>
     public void OnSent(LogIndex sent)
     {
         _sent = sent;

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Fills in each <see cref="ProposalTimeline"/> from the proposal to the commit. It only observes, and keeps a proposal
-/// no longer than its caller waits. Replica thread only.
+/// Fills in each <see cref="ProposalTimeline"/>, from the proposal until the commit. It only observes Raft's steps, and
+/// stops tracking a proposal when its caller stops waiting. Used only on the replica's thread.
 /// </summary>
 internal sealed class ProposalTimer
 {

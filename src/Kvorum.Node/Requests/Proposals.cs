@@ -79,7 +79,7 @@ internal sealed class Proposals(
         }
     }
 
-    /// <summary>Applier thread: gives the callers of applied entries their results.</summary>
+    /// <summary>Completes the callers of applied entries with their results. Runs on the applier's thread.</summary>
     public void Settle(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results)
     {
         _pending.Settle(entries, results, _applierCompletions);
@@ -146,7 +146,9 @@ internal sealed class Proposals(
         _held.AddLast(batch);
     }
 
-    /// <summary>The next batch to propose; null when there is none, or no leader to take it.</summary>
+    /// <summary>
+    /// Returns the next batch to propose; null if there is none, no leader is reachable, or the batches must wait.
+    /// </summary>
     public Propose? Next(bool hasLeader)
     {
         if (!hasLeader || _deferred > 0 || _held.First is not { } head)
@@ -209,7 +211,8 @@ internal sealed class Proposals(
     }
 
     /// <summary>
-    /// The batch just proposed was appended at <paramref name="first"/>. Called before its entries can be applied.
+    /// Registers the callers of the batch that was just appended, starting at <paramref name="first"/>. It must be
+    /// called before those entries can be applied.
     /// </summary>
     public void OnAppended(EntryId first)
     {
@@ -278,7 +281,8 @@ internal sealed class Proposals(
         }
         else if (!IsSmall(batch.Bytes, batch.Waiters.Length))
         {
-            // The leader may be short of memory. It never appends a request that it has refused, so a retry is safe.
+            // Retry a large batch after a pause, since the leader may have been short of memory. That is safe, because
+            // a leader never appends a request that it has refused.
             var again = Slice(batch.Sent, outcome.Offset, outcome.Count);
             _queue.Hold(again.Bytes, again.Count);
             _held.AddFirst(again);

@@ -3,7 +3,7 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Coordinates linearizable reads: batches them into one read index request per turn, and retries if it is refused.
+/// Coordinates linearizable reads: batches all queued reads into one read index request, and retries if it is refused.
 /// Used only on the replica's thread.
 /// </summary>
 /// <param name="lastRequestId">
@@ -53,11 +53,14 @@ internal sealed class ReadCoordinator(
 
         _held.AddRange(pending.TakeRefused(outcome.RequestId));
 
-        // An immediate retry would spin during a leadership transfer.
+        // Retry in the next tick, because an immediate retry would spin while leadership changes.
         _isWaitingForTick = true;
     }
 
-    /// <summary>Releases the reads that waited for a snapshot, now that the replica has adopted its members.</summary>
+    /// <summary>
+    /// Runs the reads whose read index an installed snapshot covers. Call it only after the replica has published the
+    /// snapshot's membership, so that the status after such a read includes it.
+    /// </summary>
     public void OnInstalled(LogIndex last)
     {
         pending.Applied(last, completions);

@@ -4,10 +4,10 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// A frame that asks the leader to renew a lease, or brings back the result. It is not a Raft message, and is sent only
-/// from <see cref="ClusterVersion.Unattended"/> on.
+/// A frame that asks the leader to renew a lease, or carries the leader's result. It is not a Raft message, and is sent
+/// only if the cluster version is at least <see cref="ClusterVersion.Unattended"/>.
 /// </summary>
-/// <param name="Command">Null in a response.</param>
+/// <param name="Command">The renewal in a request; null in a response.</param>
 internal readonly record struct RenewalFrame(ulong RequestId, LeaseRenew? Command, CommandResult Result = default)
 {
     private const byte Marker = 0xFC;

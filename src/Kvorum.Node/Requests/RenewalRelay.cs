@@ -3,9 +3,10 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Renews leases for the clients of a follower that lags. Only applying a renewal shows whether the lease exists and
-/// the caller may renew it, so the leader proposes it, applies it and sends back the result. Renewing twice does no
-/// harm, so a renewal that this node has already proposed may be relayed as well. Thread-safe.
+/// Relays lease renewals from a lagging follower to the leader, which proposes and applies each and sends back the
+/// result. The follower cannot respond in time itself, because only applying a renewal shows whether the lease exists
+/// and the caller may renew it. Renewing twice is harmless, so a renewal that this node has already proposed may be
+/// relayed as well. Thread-safe.
 /// </summary>
 /// <param name="lastRequestId">
 /// The id after which request ids start. It differs between restarts, so that a late response matches no request.

@@ -3,8 +3,8 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// The thread-safe queue of work for the replica's next turn, apart from <see cref="Proposals"/>. When it is full,
-/// client requests are refused and peer messages are dropped.
+/// The thread-safe queue of inputs, reads and admin requests for the replica's loop. Writes are queued in
+/// <see cref="Proposals"/> instead. When the inbox is full, client requests are refused and peer messages are dropped.
 /// </summary>
 internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
 {
@@ -74,7 +74,9 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         }
     }
 
-    /// <summary>Queues an input that must not be lost.</summary>
+    /// <summary>
+    /// Queues an input, such as a worker's result, that must not be dropped even if the inbox is full.
+    /// </summary>
     public void Add(Input input)
     {
         lock (_lock)

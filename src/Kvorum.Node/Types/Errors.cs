@@ -26,7 +26,7 @@ public sealed class OverloadedException(string what)
 
     internal LoadResource Resource { get; init; }
 
-    /// <summary>Explains a refusal whose resource is unavailable rather than full.</summary>
+    /// <summary>If set, the resource is temporarily unavailable rather than full, and this text says why.</summary>
     internal string? Cause { get; init; }
 }
 
@@ -46,7 +46,10 @@ public sealed class DiskFullException()
     public override bool IsSafeToRetry => true;
 }
 
-/// <summary>This node could not answer in time, and another member can; nothing was proposed.</summary>
+/// <summary>
+/// This node is too far behind, or its disk is full or hung, so it could not respond in time. Another member can;
+/// nothing was proposed.
+/// </summary>
 public sealed class NodeImpairedException(Impairment impairment)
     : KvorumException($"This node cannot answer: {CauseOf(impairment)}. Nothing was changed; retry on another member.")
 {

@@ -1,6 +1,8 @@
 namespace Kvorum.Node;
 
-/// <summary>Why a running node cannot keep up with its cluster. Each ends by itself when its cause is gone.</summary>
+/// <summary>
+/// Why a running node cannot keep up with its cluster. Each state clears automatically once its cause is gone.
+/// </summary>
 public enum Impairment
 {
     None = 0,
@@ -14,6 +16,6 @@ public enum Impairment
     /// <summary>Entries that the leader committed long ago have not arrived.</summary>
     FarBehind = 3,
 
-    /// <summary>Committed entries have arrived, but wait long to be applied.</summary>
+    /// <summary>Committed entries have arrived, but have been waiting a long time to be applied.</summary>
     ApplyStalled = 4,
 }

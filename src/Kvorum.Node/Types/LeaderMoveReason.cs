@@ -3,10 +3,12 @@ namespace Kvorum.Node;
 /// <summary>Why a leader transfers leadership without being asked.</summary>
 public enum LeaderMoveReason
 {
-    /// <summary>Its disk is full.</summary>
+    /// <summary>The leader's disk is full.</summary>
     FullDisk = 0,
 
-    /// <summary>Its syncs exceed <see cref="NodeOptions.SlowSyncMax"/>, and another voter's are much faster.</summary>
+    /// <summary>
+    /// The leader's syncs take longer than <see cref="NodeOptions.SlowSyncMax"/>, and another voter's are much faster.
+    /// </summary>
     SlowDisk = 1,
 
     /// <summary>Another voter has a higher <see cref="NodeOptions.LeaderPriority"/>.</summary>

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Kvorum.Node;
 
-/// <summary>Every log line of this project; ids 1000–1999, never reused.</summary>
+/// <summary>The log messages of this project. Their event ids range from 1000 to 1999 and are never reused.</summary>
 internal static partial class Log
 {
     [LoggerMessage(1000, LogLevel.Information,

@@ -24,7 +24,7 @@ public enum MemberChangeKind
     /// <summary>Makes a learner that has caught up a voter.</summary>
     Promote = 2,
 
-    /// <summary>A node leaves; a leader may remove itself and steps down when that is committed.</summary>
+    /// <summary>Removes a member. A leader may remove itself, and steps down when the removal is committed.</summary>
     Remove = 3,
 
     /// <summary>
@@ -40,7 +40,7 @@ public enum MemberChangeKind
 
 /// <summary>A request to change the membership.</summary>
 /// <param name="Node">The member to change. For Add, the id in <paramref name="New"/>.</param>
-/// <param name="New">Add, Replace, Update: the member with its addresses; else null.</param>
+/// <param name="New">For Add, Replace and Update, the new or updated member with its addresses; otherwise null.</param>
 /// <param name="StaysLearner">For Add, disables automatic promotion.</param>
 public sealed record MemberChange(MemberChangeKind Kind, ulong Node, MemberAddress? New, bool StaysLearner = false)
 {

@@ -12,13 +12,13 @@ public sealed class DurationHistogram
     private readonly long[] _parts = new long[(BoundsMicroseconds.Length + 1) * PartsPerBucket];
     private long _sumMicroseconds;
 
-    /// <summary>Upper bounds in microseconds; a last bucket without bound follows.</summary>
+    /// <summary>The buckets' upper bounds, in microseconds. One more bucket holds all longer durations.</summary>
     public static ReadOnlySpan<long> BoundsMicroseconds =>
     [
         50, 100, 200, 400, 800, 1_600, 3_200, 6_400, 12_800, 25_600, 51_200, 102_400, 204_800, 409_600, 819_200, 1_638_400,
     ];
 
-    /// <summary>Durations per bucket (not cumulative), as of now.</summary>
+    /// <summary>The current number of samples in each bucket. The counts are not cumulative.</summary>
     public ReadOnlySpan<long> Counts
     {
         get

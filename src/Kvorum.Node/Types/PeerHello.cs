@@ -12,7 +12,7 @@ namespace Kvorum.Node;
 /// <param name="To">The id that the sender expects the receiver to have.</param>
 /// <param name="Incarnation">The id of the sender's data directory.</param>
 /// <param name="RememberedIncarnation">
-/// The incarnation that the sender has recorded for the receiver; 0 if it has none.
+/// The id that the sender has recorded for the receiver's data directory; 0 if it has none.
 /// </param>
 public readonly record struct PeerHello(
     ulong ClusterId, ulong Node, ulong To, ulong Incarnation, ulong RememberedIncarnation)
@@ -38,8 +38,8 @@ public readonly record struct PeerHello(
     private const int ChecksumOffset = 72;
 
     /// <summary>
-    /// The term and log index that the sender knows to be durable in the receiver's
-    /// <see cref="RememberedIncarnation"/>.
+    /// The term and log index that the sender knows the receiver to have made durable, in the data directory
+    /// <see cref="RememberedIncarnation"/>. A receiver that has less has lost data.
     /// </summary>
     public PeerPromise Promise { get; init; }
 
@@ -125,7 +125,8 @@ public readonly record struct PeerHello(
     }
 
     /// <summary>
-    /// Whether <paramref name="input"/>, at least 6 bytes that begin with the magic, is of this version.
+    /// Whether a hello has the supported handshake version. <paramref name="input"/> must have at least 6 bytes and
+    /// begin with the magic.
     /// </summary>
     public static bool IsVersionSpoken(ReadOnlySpan<byte> input, out ushort version)
     {

@@ -25,8 +25,10 @@ internal sealed class ReadableEngine(IEngine engine)
     /// <summary>Prevents new views from being opened. Call it before the engine is disposed.</summary>
     public void Close() => Interlocked.Exchange(ref _isClosed, 1);
 
-    /// <summary>Replaces the state. Applier's thread.</summary>
-    /// <param name="discardsFirst">Memory is too small for both states, so readers wait for the new one.</param>
+    /// <summary>Replaces the state by calling <paramref name="load"/>. Runs on the applier's thread.</summary>
+    /// <param name="discardsFirst">
+    /// Whether to discard the old state first, because both do not fit in memory. Readers then wait for the new state.
+    /// </param>
     public void Load(Action load, bool discardsFirst)
     {
         if (!discardsFirst)
@@ -43,8 +45,8 @@ internal sealed class ReadableEngine(IEngine engine)
         });
     }
 
-    /// <summary>Replaces the state while new readers wait or are refused. Applier's thread.</summary>
-    /// <returns>What <paramref name="replace"/> returns.</returns>
+    /// <summary>Replaces the state while new readers wait or are refused. Runs on the applier's thread.</summary>
+    /// <returns>The result of <paramref name="replace"/>.</returns>
     public bool WithoutReaders(Func<bool> replace)
     {
         lock (_loading)
@@ -57,7 +59,7 @@ internal sealed class ReadableEngine(IEngine engine)
         }
     }
 
-    /// <summary>Opening a view would block until a snapshot is loaded.</summary>
+    /// <summary>Whether a snapshot is being loaded, so that opening a view would block.</summary>
     public bool IsLoading => int.IsOddInteger(Volatile.Read(ref _generation));
 
     /// <summary>Throws while a snapshot is loading, so that thousands of requests do not each block a thread.</summary>
@@ -100,7 +102,7 @@ internal sealed class ReadableEngine(IEngine engine)
         }
         catch (ObjectDisposedException)
         {
-            return null; // An engine on disk has closed its files.
+            return null; // The node is stopping, and its on-disk engine has closed its files.
         }
 
         if (Volatile.Read(ref _isClosed) == 0)

@@ -24,15 +24,15 @@ internal abstract class ReplicaObserver
     /// <summary>Called after a batch is applied and published, before its callers are completed.</summary>
     public abstract void Applied(ReadOnlySpan<LogEntry> entries, ReadOnlySpan<CommandResult> results, ulong stateHash);
 
-    /// <summary>A snapshot from the leader replaced the state.</summary>
+    /// <summary>Called after a snapshot from the leader has replaced the state.</summary>
     public abstract void Restored(SnapshotDescriptor snapshot, ulong stateHash);
 
-    /// <summary>A committed renewal is acknowledged before it is applied.</summary>
+    /// <summary>Called when a committed lease renewal is acknowledged before it is applied.</summary>
     public virtual void RenewalAnswered(LogIndex index, long ttlSeconds)
     {
     }
 
-    /// <summary>A write was refused before it reached the log. Any thread.</summary>
+    /// <summary>Called, on any thread, when a write is refused before it reaches the log.</summary>
     public virtual void WriteRefused(CommandStatus status)
     {
     }

@@ -3,12 +3,14 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// A placeholder for the event of an append that no synced watcher needs. The real event would contain the key's entire
-/// list, so a watcher that needs it later loads it from the store, on its own thread.
+/// A placeholder for the watch event of an append to a list, used if no up-to-date watcher covers the key. The real
+/// event would contain the key's entire list. A watcher that needs it later loads it from the store, on its own thread.
 /// </summary>
 internal static class DeferredEvent
 {
-    /// <summary>Marks a placeholder, whose value is the length of the list.</summary>
+    /// <summary>
+    /// The version that identifies an event as a placeholder. Its value then holds only the list's length in bytes.
+    /// </summary>
     private const long NoVersion = -1;
 
     private const int LoadedBytesMax = WatchLimits.BatchBytesMax + KvLimits.CommandBytesMax;
@@ -24,8 +26,10 @@ internal static class DeferredEvent
     public static int LoadedBytes(KeyEvent change) =>
         change.Bytes + (change.Row.Version == NoVersion ? BitConverter.ToInt32(change.Row.Value) - sizeof(int) : 0);
 
-    /// <summary>Replaces the placeholders in a batch of whole revisions, with one query per list.</summary>
-    /// <returns>False if they are compacted or too large, or the node is stopping.</returns>
+    /// <summary>
+    /// Replaces the placeholders in a batch of complete revisions with the real events, using one query per key.
+    /// </summary>
+    /// <returns>False if the events are compacted or too large, or the node is stopping.</returns>
     public static bool TryLoad(Span<KeyEvent> batch, WatchOptions options, ReadableEngine readable)
     {
         if (ListsIn(batch) is not { } lists)
@@ -54,7 +58,8 @@ internal static class DeferredEvent
             {
                 if (loaded.Revision != batch[index].Revision)
                 {
-                    return false; // Of a key's writes in the compacted revision, only the last remains.
+                    // The event is gone: compaction keeps only a key's last write in the compacted revision.
+                    return false;
                 }
 
                 batch[index] = loaded;
@@ -64,7 +69,10 @@ internal static class DeferredEvent
         return true;
     }
 
-    /// <summary>All events of each key that has a placeholder; null if there is none.</summary>
+    /// <summary>
+    /// For each key that has a placeholder, returns the positions and total size of all its events in the batch; null
+    /// if there is no placeholder.
+    /// </summary>
     private static SortedDictionary<byte[], (List<int> Indexes, long Bytes)>? ListsIn(ReadOnlySpan<KeyEvent> batch)
     {
         SortedDictionary<byte[], (List<int> Indexes, long Bytes)>? lists = null;

@@ -2,10 +2,11 @@ using Kvorum.Kv;
 
 namespace Kvorum.Node;
 
-/// <summary>The newest events, in order, as many as the limits allow. Not thread-safe.</summary>
+/// <summary>A bounded buffer of the newest watch events, in revision order. Not thread-safe.</summary>
 /// <remarks>
-/// The first watcher that passes a complete block of events indexes it by key. A watcher that resumes does one binary
-/// search per block, and compares its range with every event only in the partial blocks at both ends.
+/// The events are grouped into blocks, and a complete block is indexed by key when a watcher first scans it. A watcher
+/// that catches up therefore does one binary search per block. Only in the partial blocks at both ends does it compare
+/// every event with its range.
 /// </remarks>
 internal sealed class EventRing(int eventsMax, long bytesMax)
 {
@@ -33,7 +34,10 @@ internal sealed class EventRing(int eventsMax, long bytesMax)
 
     private int Count => _events.Count - _first;
 
-    /// <summary>Offers the events of a key range from a revision on, in order, until one is declined.</summary>
+    /// <summary>
+    /// Passes the events in a key range, from the given revision on and in order, to <paramref name="accept"/> until it
+    /// returns false.
+    /// </summary>
     /// <returns>The declined event; null if all were accepted.</returns>
     public KeyEvent? Offer(
         long revision, ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, Func<KeyEvent, bool> accept)

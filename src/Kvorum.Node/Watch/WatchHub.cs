@@ -39,7 +39,9 @@ internal sealed class WatchHub
     private readonly List<Watcher> _found = [];
     private readonly List<Watcher> _foundByApplier = [];
 
-    /// <summary>Watchers whose queues were empty before this turn.</summary>
+    /// <summary>
+    /// The watchers to notify after this round of routing, because their queues were empty before it.
+    /// </summary>
     private readonly List<Watcher> _woken = [];
 
     /// <summary>
@@ -70,7 +72,9 @@ internal sealed class WatchHub
         _history = new HistoryReader(readable, bytesMax / 4);
     }
 
-    /// <summary>The most events queued for one watcher before it becomes unsynced and must catch up.</summary>
+    /// <summary>
+    /// The most events queued for one watcher. Beyond that, its queue is dropped and it must catch up.
+    /// </summary>
     public int QueuedEventsMax { get; init; } = WatchLimits.QueuedEventsMax;
 
     /// <summary>Wakes the applier, so that it starts buffering events for the first watcher.</summary>
@@ -79,10 +83,15 @@ internal sealed class WatchHub
     /// <summary>The metrics that receive the number of watchers.</summary>
     public NodeMetrics Metrics { get; init; } = new();
 
-    /// <summary>The events of this batch should be published before more are made. Applier thread.</summary>
+    /// <summary>
+    /// Whether the applier should end its batch and publish the staged events before it creates more. Read it on the
+    /// applier's thread.
+    /// </summary>
     public bool IsBatchFull => _stagedBytes > _bytesMax / 2;
 
-    /// <summary>One command has written more than a watcher can be sent.</summary>
+    /// <summary>
+    /// Whether one command has produced more events than a watcher can be sent, so that no more are staged.
+    /// </summary>
     private bool IsOverflowing => _stagedBytes - _bytesMax > _readable.ResponseBytesMax;
 
     /// <summary>
@@ -156,7 +165,8 @@ internal sealed class WatchHub
 
         if (isWorkerBehind)
         {
-            Turn(); // Apply backpressure by routing the events on this thread.
+            // The watch worker is too far behind. Route the events on this thread, which slows the applier down.
+            Turn();
         }
 
         _staged.Clear();
@@ -214,7 +224,9 @@ internal sealed class WatchHub
             _matching.Clear();
             _matchedRevision = revision;
             SweepQueues();
-            _woken.ForEach(static watcher => watcher.Notify()); // Notify last, because the owners need this lock.
+
+            // Notify the watchers last, because their owners need this lock to take the events.
+            _woken.ForEach(static watcher => watcher.Notify());
             _woken.Clear();
         }
     }
@@ -372,7 +384,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Catches a watcher up from the buffer of recent events, and marks it as synced once it has them all.
+    /// Returns a lagging watcher's next events from the buffer of recent events. Once the watcher has them all, it is
+    /// marked as synced, so that new events go to its queue.
     /// </summary>
     private WatchProgress TakeRecent(Watcher watcher, List<KeyEvent> events)
     {
@@ -493,7 +506,8 @@ internal sealed class WatchHub
     }
 
     /// <summary>
-    /// Makes a watcher unsynced and drops its queue. It then catches up from the first revision that it has not taken.
+    /// Stops routing new events to a watcher and drops its queue. The watcher then catches up from the first revision
+    /// that it has not taken.
     /// </summary>
     private void FallBehind(Watcher watcher)
     {

@@ -4,7 +4,8 @@ namespace Kvorum.Node;
 
 /// <summary>The keys and revisions to watch, as in etcd's WatchCreateRequest.</summary>
 /// <param name="RangeEnd">
-/// Empty: the one key. A single zero byte: every key from <paramref name="Key"/> on. Else the excluded end.
+/// The exclusive end of the key range. If it is empty, only <paramref name="Key"/> is watched. A single zero byte means
+/// every key from <paramref name="Key"/> on.
 /// </param>
 /// <param name="StartRevision">The first revision to report, possibly a future one. 0 or less starts now.</param>
 public sealed record WatchOptions(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> RangeEnd, long StartRevision)
@@ -14,18 +15,19 @@ public sealed record WatchOptions(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
     public bool SkipsDeletes { get; init; }
 
     /// <summary>
-    /// Bytes of events read from the store at once, up to <see cref="HistoryQuery.BytesMax"/>.
+    /// The most bytes of events that are read from the store at once while catching up, up to
+    /// <see cref="HistoryQuery.BytesMax"/>.
     /// </summary>
     public int HistoryBytesMax { get; init; } = WatchLimits.BatchBytesMax;
 }
 
-/// <summary>Limits of watching, with their units.</summary>
+/// <summary>The default limits for watches.</summary>
 public static class WatchLimits
 {
     /// <summary>The number of recent events that the node buffers for watchers.</summary>
     public const int RecentEventsMax = 65_536;
 
-    /// <summary>The size limit of that buffer: 32 MiB, if the node's memory limit allows.</summary>
+    /// <summary>The size limit of the buffer of recent events: 32 MiB, if the node's memory limit allows.</summary>
     public const long RecentBytesMax = 32L << 20;
 
     /// <summary>

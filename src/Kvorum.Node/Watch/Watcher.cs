@@ -33,8 +33,8 @@ public sealed class Watcher : IDisposable
     internal long Next { get; set; }
 
     /// <summary>
-    /// The revision up to which all events had been delivered when the watcher last became unsynced or read to catch
-    /// up.
+    /// The revision up to which all events had been delivered, as of the last time that the watcher fell behind or read
+    /// events to catch up.
     /// </summary>
     internal long Taken { get; set; }
 
@@ -44,7 +44,7 @@ public sealed class Watcher : IDisposable
     /// <summary>Whether the watcher is in the hub's index, so that new events are put into its queue.</summary>
     internal bool IsSynced { get; set; }
 
-    /// <summary>Orders the watchers of one start key in the index.</summary>
+    /// <summary>A unique number that orders the watchers with the same start key in the index.</summary>
     internal ulong IndexNumber { get; set; }
 
     internal bool IsClosed { get; set; }
@@ -92,13 +92,14 @@ public sealed class Watcher : IDisposable
 /// <param name="Revision">All events up to this revision have been delivered.</param>
 /// <param name="IsCurrent">The watcher has every event that this node has applied.</param>
 /// <param name="CompactedRevision">
-/// If not 0, the watch has ended: revisions that it needed are compacted up to this one, or the events of the preceding
-/// revision are too large for the node's memory.
+/// If not 0, the watch is cancelled, and this is the first revision from which a new watch can start. Either the
+/// revisions that it needed are compacted, or the events of the preceding revision are too large for the node's memory.
 /// </param>
 public readonly record struct WatchProgress(long Revision, bool IsCurrent, long CompactedRevision)
 {
     /// <summary>
-    /// The watcher was so far behind that it read from the store (<see cref="WatchOptions.HistoryBytesMax"/>).
+    /// Whether the watcher was so far behind that the events were read from the store (see
+    /// <see cref="WatchOptions.HistoryBytesMax"/>).
     /// </summary>
     public bool IsFromStore { get; init; }
 }

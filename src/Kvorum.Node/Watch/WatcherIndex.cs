@@ -9,7 +9,9 @@ internal sealed class WatcherIndex
     private readonly Lock _lock = new();
     private Interval? _root;
 
-    /// <summary>The last result of <see cref="FindCached"/>, until a watcher comes or goes.</summary>
+    /// <summary>
+    /// The last key and result of <see cref="FindCached"/>; cleared when a watcher is added or removed.
+    /// </summary>
     private (byte[] Key, List<Watcher> Found)? _cached;
 
     private ulong _added;
@@ -165,7 +167,7 @@ internal sealed class WatcherIndex
 
         public ReadOnlySpan<byte> Start => Watcher.Options.Key.Span;
 
-        /// <summary>Whether the key is not past the end.</summary>
+        /// <summary>Whether the key lies before the interval's end, or on it if the end is inclusive.</summary>
         public bool Reaches(ReadOnlySpan<byte> key) =>
             _isUnbounded || key.SequenceCompareTo(_end.Span) < (_includesEnd ? 1 : 0);
 
