@@ -23,7 +23,8 @@ internal sealed class StartupLog : ILoggerFactory, ILogger
     {
         lock (_kept)
         {
-            var target = _target = loggers.CreateLogger("Kvorum.Client");
+            var target = loggers.CreateLogger("Kvorum.Client");
+            _target = target;
             _kept.ForEach(repeat => repeat(target));
             _kept.Clear();
         }

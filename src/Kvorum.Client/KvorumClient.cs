@@ -288,9 +288,15 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
             }
         }
 
-        void RequireSameCluster() => replaced = !replaced.IsCancellationRequested
-            ? ClusterReplaced
-            : throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
+        void RequireSameCluster()
+        {
+            if (replaced.IsCancellationRequested)
+            {
+                throw new KvorumCompactedException(compactedRevision: null) { IsClusterReplaced = true };
+            }
+
+            replaced = ClusterReplaced;
+        }
 
         bool Advance(KeyPage page)
         {

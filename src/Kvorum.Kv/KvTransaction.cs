@@ -399,7 +399,8 @@ internal sealed partial class KvTransaction(
             engine.Publish(_appliedBefore, _before);
         }
 
-        return _history = engine.OpenView();
+        _history = engine.OpenView();
+        return _history;
     }
 
     public override void CloseHistory()

@@ -161,7 +161,8 @@ public sealed partial class KvorumNode
         var appliedFile = new AppliedFile(_recovery.Disk, _recovery.Directory.Path);
         var shown = appliedFile.Load(_recovery.State);
         var state = _recovery.State with { Committed = shown?.Index ?? default };
-        var (machine, now) = (_recovery.Machine, _repair?.Now ?? 0);
+        var machine = _recovery.Machine;
+        var now = _repair?.Now ?? 0;
         var applied = machine.Kept?.Entry ?? state.Snapshot?.LastIncluded ?? EntryId.Start;
         var raft = new RaftNode(_raftOptions with { Incarnation = _recovery.Directory.Identity.Incarnation }, state);
         _auth.Inspect(state, IsIncomplete(raft));

@@ -150,7 +150,12 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         _engine.LimitWaste(bytesUsed);
     }
 
-    public void TellOfDamage(Action<EngineCorruptException> tell) => _engine.TellOfDamage(_onCorruption = tell);
+    public void TellOfDamage(Action<EngineCorruptException> tell)
+    {
+        var engine = _engine;
+        _onCorruption = tell;
+        engine.TellOfDamage(tell);
+    }
 
     public void Clear()
     {

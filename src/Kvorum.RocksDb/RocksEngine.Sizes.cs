@@ -26,7 +26,7 @@ public sealed partial class RocksEngine
     private DataSizes _stagedSizes;
 
     /// <summary>The state that is being counted, and the key at which the count continues.</summary>
-    private (PublishedRocksState Moment, byte[] Next)? _count;
+    private (PublishedRocksState Published, byte[] Next)? _count;
 
     private long _bytesGoal = long.MaxValue;
 
@@ -166,7 +166,7 @@ public sealed partial class RocksEngine
 
     private void EndCount()
     {
-        _count?.Moment.Release();
+        _count?.Published.Release();
         _count = null;
     }
 

@@ -219,9 +219,17 @@ internal sealed class RocksView(PublishedRocksState published) : IEngineView
             }
 
             var header = walk.Header;
-            wantsMore = waitingKey is null || (header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey))
-                || visitor.Visit(new Row(waitingKey, default, waiting));
-            waitingKey = null;
+            if (waitingKey is not null)
+            {
+                var isPutAgain = header.Mod.Main <= compacted && walk.Key.SequenceEqual(waitingKey);
+                if (!isPutAgain)
+                {
+                    wantsMore = visitor.Visit(new Row(waitingKey, default, waiting));
+                }
+
+                waitingKey = null;
+            }
+
             if (!wantsMore || walk.Since <= compacted || header.Mod.Main < fromRevision
                 || (header.IsTombstone && header.Mod.Main < compacted))
             {

@@ -276,8 +276,15 @@ internal sealed class Staging(Database database) : IDisposable
 
         private void Advance()
         {
-            _hasStaged = _order <= 0 ? MoveStaged() : _hasStaged;
-            _hasWritten = _order >= 0 ? SkipDeleted(written.MoveNext()) : _hasWritten;
+            if (_order <= 0)
+            {
+                _hasStaged = MoveStaged();
+            }
+
+            if (_order >= 0)
+            {
+                _hasWritten = SkipDeleted(written.MoveNext());
+            }
         }
 
         private bool Settle()

@@ -75,7 +75,9 @@ internal static class BlockingCall
             if (TryConnect(socket, new IPEndPoint(address, endpoint.Url.Port), limit / addresses.Length))
             {
                 socket.Blocking = true;
-                socket.SendTimeout = socket.ReceiveTimeout = (int)limit.TotalMilliseconds;
+                var milliseconds = (int)limit.TotalMilliseconds;
+                socket.ReceiveTimeout = milliseconds;
+                socket.SendTimeout = milliseconds;
                 return socket;
             }
 

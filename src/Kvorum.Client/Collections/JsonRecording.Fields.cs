@@ -120,9 +120,13 @@ internal sealed partial class JsonRecording
     private static bool IsScalar(Type type, JsonSerializerOptions options) =>
         type != typeof(object) && options.GetTypeInfo(type).Kind is JsonTypeInfoKind.None;
 
-    private static bool IsBehaviour(object value) => JsonMembers.IsBehaviour(value.GetType())
-        || (value is ICollection { Count: > 0 } && value.GetType() is var type
-            && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
+    private static bool IsBehaviour(object value)
+    {
+        var type = value.GetType();
+        return JsonMembers.IsBehaviour(type)
+            || (value is ICollection { Count: > 0 }
+                && type.GenericTypeArguments.Append(type.GetElementType()).Any(JsonMembers.IsBehaviour));
+    }
 
     /// <summary>
     /// Returns a line feed followed by the writer's current indentation. The indentation is taken from sample output,
@@ -169,12 +173,29 @@ internal sealed partial class JsonRecording
         try
         {
             var type = field.Options.GetTypeInfo(field.PropertyType);
-            _field = TryCountBackReference(value) ? default
-                : _backReferences > BackReferencesMax ? throw new JsonException("Too many fields lead back.")
-                : depth > Math.Max(field.Options.MaxDepth, 64) ? throw new JsonException("It is nested too deeply.")
-                : type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
-                    and { PolymorphismOptions: null } ? throw new JsonException("JSON cannot create its type.")
-                : Serialize(value, type);
+            if (TryCountBackReference(value))
+            {
+                _field = default;
+                return false;
+            }
+
+            if (_backReferences > BackReferencesMax)
+            {
+                throw new JsonException("Too many fields lead back.");
+            }
+
+            if (depth > Math.Max(field.Options.MaxDepth, 64))
+            {
+                throw new JsonException("It is nested too deeply.");
+            }
+
+            if (type is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: true, CreateObject: null }
+                and { PolymorphismOptions: null })
+            {
+                throw new JsonException("JSON cannot create its type.");
+            }
+
+            _field = Serialize(value, type);
 
             // Omit the field if it is a lazy sequence that came out empty because a property has already consumed it.
             // On deserialization, the empty array would overwrite that property's items.
@@ -278,8 +299,12 @@ internal sealed partial class JsonRecording
                 _fields.Add((name, Encoding.UTF8.GetString(Whole, end, (int)json.BytesConsumed - end).Trim()));
                 while (starts.TryPeek(out var next) && next < json.BytesConsumed)
                 {
-                    // A nested field is removed together with this one, so do not count it separately.
-                    _fieldCount -= starts.Dequeue() > start ? 1 : 0;
+                    starts.Dequeue();
+                    if (next > start)
+                    {
+                        // A nested field is removed together with this one, so do not count it separately.
+                        _fieldCount--;
+                    }
                 }
 
                 continue;

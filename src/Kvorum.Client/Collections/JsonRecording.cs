@@ -70,8 +70,11 @@ internal sealed partial class JsonRecording(bool isCopy)
         {
             // Wrap the value in a converter, which is the only way to get the serializer's own writer. The writer's
             // position gives the offset at which each field starts.
-            var root = new WritingConverter<JsonRecording>(
-                (output, _) => JsonSerializer.Serialize(recording._output = output, value, writer));
+            var root = new WritingConverter<JsonRecording>((output, _) =>
+            {
+                recording._output = output;
+                JsonSerializer.Serialize(output, value, writer);
+            });
             recording.Whole = JsonSerializer.SerializeToUtf8Bytes(
                 recording, JsonMetadataServices.CreateValueInfo<JsonRecording>(writer.Options, root));
             recording.Plain = recording._starts.Count is 0 ? recording.Whole : recording.CutFields();
@@ -179,7 +182,12 @@ internal sealed partial class JsonRecording(bool isCopy)
             && Equals(_memberValue, JsonMembers.DefaultOf(member.PropertyType));
         Reads.Add((member.Name, risk is JsonRisk.Computed ? owner : null));
         Raise(member.Name, isUnwritten ? JsonRisk.Content : risk);
-        _isRepeated = _memberValue is IEnumerator && !_sequences.Add(_memberValue);
+        _isRepeated = false;
+        if (_memberValue is IEnumerator)
+        {
+            _isRepeated = !_sequences.Add(_memberValue);
+        }
+
         return _memberValue;
     }
 

@@ -51,15 +51,23 @@ internal sealed class QueueWaiter(KvorumClient client, QueueKeys keys)
             var hadFree = free.Count > 0;
             foreach (var change in keys.ChangesOf(batch.Changes.Select(one => (one.Key, one.Revision, one.IsDelete))))
             {
-                _ = change.IsFree ? free.Add(change.Marker) : free.Remove(change.Marker);
+                if (change.IsFree)
+                {
+                    free.Add(change.Marker);
+                }
+                else
+                {
+                    free.Remove(change.Marker);
+                }
             }
 
-            if (_hasRaced && hadFree != free.Count > 0)
+            var hasFree = free.Count > 0;
+            if (_hasRaced && hadFree != hasFree)
             {
                 backoff.CancelAfter(hadFree ? Timeout.InfiniteTimeSpan : BackoffMax * Random.Shared.NextDouble());
             }
 
-            return !_hasRaced && free.Count > 0;
+            return !_hasRaced && hasFree;
         }
     }
 }

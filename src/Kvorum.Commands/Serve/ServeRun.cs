@@ -70,14 +70,24 @@ internal static class ServeRun
             exitWhenStdinCloses ? null : Environment.GetEnvironmentVariable(SystemdNotifier.Variable), log);
         // Run the node, and start it again with an empty directory if its data turns out to be obsolete (--auto-join).
         // StartAsync returns null if a stop is requested during startup.
-        while (await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false) is { } server
-            && await RunUntilObsoleteAsync(server, settings, systemd, log, stop.Task).ConfigureAwait(false))
+        while (true)
         {
+            var server = await StartAsync(options, loggers, systemd, stop.Task).ConfigureAwait(false);
+            if (server is null)
+            {
+                return ExitCode.Done;
+            }
+
+            var isObsolete = await RunUntilObsoleteAsync(server, settings, systemd, log, stop.Task)
+                .ConfigureAwait(false);
+            if (!isObsolete)
+            {
+                return ExitCode.Done;
+            }
+
             log.DeletingObsoleteData(options.DataPath);
             new FormerFiles(options).Delete();
         }
-
-        return ExitCode.Done;
     }
 
     /// <returns>

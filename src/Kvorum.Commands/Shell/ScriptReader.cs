@@ -25,8 +25,8 @@ internal sealed class ScriptReader(Stream input, Encoding encoding) : IDisposabl
     {
         var line = new StringBuilder();
         var hasQuotedReturn = false;
-        int letter;
-        while ((letter = _reader.Read()) is >= 0 and not '\n')
+        var letter = _reader.Read();
+        for (; letter is >= 0 and not '\n'; letter = _reader.Read())
         {
             if (letter == '\r' && !hasQuotedReturn && CommandWords.Read(CommandOf(line)).Problem is null)
             {

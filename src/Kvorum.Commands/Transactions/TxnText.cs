@@ -210,8 +210,15 @@ internal sealed class TxnText
             return;
         }
 
-        var start = _at++;
-        var escape = IsAtLineEnd ? ' ' : _text[_at++];
+        var start = _at;
+        _at++;
+        var escape = ' ';
+        if (!IsAtLineEnd)
+        {
+            escape = _text[_at];
+            _at++;
+        }
+
         switch (escape)
         {
             case 'n':

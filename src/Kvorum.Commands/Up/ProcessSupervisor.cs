@@ -215,9 +215,12 @@ internal sealed class ProcessSupervisor
 
     private void ReportExits()
     {
-        foreach (var node in _nodes.Where(node => !node.IsRunning && _ended.Add(node)))
+        foreach (var node in _nodes.Where(node => !node.IsRunning))
         {
-            _output.EndedInLab(node, _nodes.FirstOrDefault(other => other.IsRunning));
+            if (_ended.Add(node))
+            {
+                _output.EndedInLab(node, _nodes.FirstOrDefault(other => other.IsRunning));
+            }
         }
     }
 }

@@ -34,7 +34,8 @@ internal sealed partial class LockSession
         {
             if (!_queues.TryGetValue(admission.Prefix, out var queue))
             {
-                _queues[admission.Prefix] = queue = new TicketQueue(this, admission.Prefix);
+                queue = new TicketQueue(this, admission.Prefix);
+                _queues[admission.Prefix] = queue;
             }
 
             var ticket = new Ticket(admission, queue);

@@ -199,7 +199,13 @@ internal sealed class TicketQueue(LockSession session, string prefix)
         }
 
         _leaving.ForEach(ticket => ticket.Left?.TrySetResult());
-        _leaving.RemoveAll(ticket => !ticket.MayHaveKey && _byKey.Remove(ticket.Key));
+        foreach (var ticket in _leaving.FindAll(one => !one.MayHaveKey))
+        {
+            if (_byKey.Remove(ticket.Key))
+            {
+                _leaving.Remove(ticket);
+            }
+        }
     }
 
     public IEnumerable<Ticket> Holders() => _byKey.Values.Where(ticket => ticket.IsHolder);

@@ -43,7 +43,9 @@ internal sealed class ChangeQueue(Arena arena)
             _blocks = new Blocks(first, [.. used, .. new ulong[]?[used.Length + 1]]);
         }
 
-        (_blocks.Items[number - _blocks.First] ??= new ulong[EntriesPerBlock])[_end % EntriesPerBlock] = row;
+        ref var block = ref _blocks.Items[number - _blocks.First];
+        block ??= new ulong[EntriesPerBlock];
+        block[_end % EntriesPerBlock] = row;
         Volatile.Write(ref _end, _end + 1);
     }
 

@@ -121,7 +121,11 @@ public sealed class MemoryEngine : IDeltaEngine
         RetireUnpinned();
         var oldest = _pinned.TryPeek(out var held) ? held : _newest;
         var hasMore = _store.CompactSlice(oldest.Compacted, _newest.Epoch);
-        hasMore |= !hasMore && _store.MoveSlice(_newest.Epoch);
+        if (!hasMore)
+        {
+            hasMore = _store.MoveSlice(_newest.Epoch);
+        }
+
         if (_store.Rows.HasReleased && _pinned.Count == 0)
         {
             // Released memory can be reclaimed only in a later epoch, and the next write may be far off. So republish

@@ -97,7 +97,8 @@ internal struct RangeCollector : IRowVisitor
         }
 
         var heldRows = _rows.Count + _measuredRows + 1;
-        if (_query.TryReserve?.Invoke(heldRows, _bytes + rowBytes) is false || _measuredRows > 0)
+        var isRefused = _query.TryReserve?.Invoke(heldRows, _bytes + rowBytes) is false;
+        if (isRefused || _measuredRows > 0)
         {
             _measuredRows = heldRows;
             _bytes += rowBytes;

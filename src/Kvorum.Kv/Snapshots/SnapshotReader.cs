@@ -55,10 +55,14 @@ internal sealed class SnapshotReader(ByteSource source) : IDisposable
             Auth = ReadAuth();
         }
 
-        if (header.Version >= SnapshotFormat.VersionWithMigration && Take(1)[0] is not 0 and var tag)
+        if (header.Version >= SnapshotFormat.VersionWithMigration)
         {
-            Migration = Migration.Decode(Take(Migration.Bytes).ToArray());
-            Check(tag == 1 && Migration is not null, "its migration is malformed");
+            var tag = Take(1)[0];
+            if (tag != 0)
+            {
+                Migration = Migration.Decode(Take(Migration.Bytes).ToArray());
+                Check(tag == 1 && Migration is not null, "its migration is malformed");
+            }
         }
 
         Check(_start == _end && source(_buffer) == 0, "there are bytes after the end mark");

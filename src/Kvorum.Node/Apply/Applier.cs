@@ -258,7 +258,8 @@ internal sealed class Applier
             _machine.Written = isWatched ? _written : null;
             if (_current.IsEmpty && capture is null)
             {
-                return _hasMaintenance = _machine.Engine.DoMaintenance();
+                _hasMaintenance = _machine.Engine.DoMaintenance();
+                return _hasMaintenance;
             }
 
             if (_current.Entries.Count > 0)

@@ -90,7 +90,8 @@ internal sealed class PeerIncarnationStore(
     {
         get
         {
-            if (Identity is var identity && !ReferenceEquals(identity, _listed.Identity))
+            var identity = Identity;
+            if (!ReferenceEquals(identity, _listed.Identity))
             {
                 var peers = identity.Peers.Where(peer => peer.Incarnation != 0)
                     .Select(peer => (peer.Node.Value, peer.Incarnation));
@@ -187,7 +188,8 @@ internal sealed class PeerIncarnationStore(
     {
         lock (_lock)
         {
-            _membership = names.Membership = membership;
+            names.Membership = membership;
+            _membership = membership;
             _reachable = [.. reachable.Select(member => member.Node.Value)];
             Promises.Keep(_reachable);
             foreach (var node in _present.Keys.Where(node => !_reachable.Contains(node)).ToArray())

@@ -152,7 +152,16 @@ public sealed class Recording
                 var isMessage = other == _rest.End
                     || (message < _messages.End && _messages[message].Sequence < _rest[other].Sequence);
                 var ring = isMessage ? _messages : _rest;
-                ref readonly var line = ref ring[isMessage ? message++ : other++];
+                ref readonly var line = ref ring[isMessage ? message : other];
+                if (isMessage)
+                {
+                    message++;
+                }
+                else
+                {
+                    other++;
+                }
+
                 if (line.Length > bytesLeft && last != after)
                 {
                     break;

@@ -23,7 +23,15 @@ internal ref struct WireReader(ReadOnlyMemory<byte> input)
         _position = _span.Length;
     }
 
-    public byte Byte() => Has(1) ? _span[_position++] : (byte)0;
+    public byte Byte()
+    {
+        if (!Has(1))
+        {
+            return 0;
+        }
+
+        return _span[_position++];
+    }
 
     public bool Bool()
     {

@@ -98,7 +98,8 @@ internal sealed class Archiver(ArchiveTarget target, JobRunner jobs)
                 // copies the whole store.
                 target.Progress.OnAttempt(isFullBackup, e);
                 backoff = e is KvorumException ? Tick : 2 * backoff;
-                wait = backoff = backoff < backoffMax ? backoff : backoffMax;
+                backoff = backoff < backoffMax ? backoff : backoffMax;
+                wait = backoff;
             }
 
             // A full backup's back-off ends early if the shipper finds that the archive has changed.

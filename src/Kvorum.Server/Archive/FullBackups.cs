@@ -156,7 +156,13 @@ internal sealed class FullBackups(ArchiveTarget target)
             var retention = new Retention(
                 now, target.Settings.Retention, () => target.Time.GetElapsedTime(began) < PruneTimeMax, target.Logger,
                 cancel);
-            _isPruneDue = !retention.Prune(timeline) || (isRestorable && !retention.PruneOthers(timeline, OnKept));
+            var isFinished = retention.Prune(timeline);
+            if (isFinished && isRestorable)
+            {
+                isFinished = retention.PruneOthers(timeline, OnKept);
+            }
+
+            _isPruneDue = !isFinished;
             target.Progress.OnPruned(null);
         }
         catch (DeleteRefusedException)

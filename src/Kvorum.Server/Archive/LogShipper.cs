@@ -145,9 +145,10 @@ internal sealed class LogShipper(ArchiveTarget target)
 
         // Continue this cluster's timeline if there is one. Otherwise reuse the timeline created earlier if it is still
         // empty, or create a new one. An unusable timeline is left untouched.
-        var timeline = _timeline = own.Tip is not null ? own.Timeline
+        var timeline = own.Tip is not null ? own.Timeline
             : _timeline is { } known && !tips.Exists(one => one.Timeline == known) ? known
             : Timeline.Create(_store, cluster, target.Now);
+        _timeline = timeline;
         Lineage.RecordReplaced(target, timeline, all.Where(other => other != timeline), own.Tip is null, cancel);
         ArchiveFile file;
         if (own.Tip is { } found)

@@ -79,7 +79,8 @@ internal sealed partial class Passwords(int cost, TimeProvider time)
                 // Count the attempt as a failure in advance, so that parallel guesses are limited too. A success is
                 // refunded.
                 _bucketsEmptyAt[bucket] = now + level + FailureCost;
-                _checks[id] = check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
+                check = CheckAsync(level > Allowance ? level - Allowance : TimeSpan.Zero);
+                _checks[id] = check;
             }
 
             return check;

@@ -45,8 +45,9 @@ internal sealed class Principal(AuthIdentity identity, UInt128 digest = default,
                 && (last.IsRevoked || time.GetUtcNow().ToUnixTimeMilliseconds() < last.ExpiresAt);
             var user = isRevoked ? null : state.FindUser(Identity.User);
             var isCurrent = user?.CredentialRevision <= Identity.Revision && IsIssuedTo?.Invoke(user) is not false;
-            _last = last = new Resolution(
+            last = new Resolution(
                 state, isCurrent ? user : null, token?.ExpiresAt ?? last.ExpiresAt, isRevoked);
+            _last = last;
         }
 
         return last.User;

@@ -144,7 +144,8 @@ internal sealed class BackupSchedule(
 
     private void Save(SnapshotFile snapshot, DateTimeOffset started, Action onProgress)
     {
-        var saved = _last = _directory.Save(snapshot, started, onProgress);
+        var saved = _directory.Save(snapshot, started, onProgress);
+        _last = saved;
         logger.BackupSaved(saved.Name);
         _directory.Prune(saved, onProgress, logger.BackupDeleted);
     }

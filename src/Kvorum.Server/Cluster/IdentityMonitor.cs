@@ -181,7 +181,8 @@ internal sealed class IdentityMonitor(
     /// <returns>The message for the operator.</returns>
     private string RecordReplacement(Respondent successor)
     {
-        var (path, contact) = (context.Options.DataPath, successor.Contact);
+        var path = context.Options.DataPath;
+        var contact = successor.Contact;
         var message = $"node {metadata.Name} belongs to cluster {metadata.ClusterId:x16}, which was replaced by "
             + $"cluster {successor.Cluster:x16}: a restore or --force-new-cluster at the address of {contact.Name} "
             + $"({contact.Url}). The node serves nothing and keeps its data, which may hold writes that the new "

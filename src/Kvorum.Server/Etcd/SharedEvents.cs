@@ -51,7 +51,8 @@ internal sealed class SharedEvents(long bytesMax)
                 return shared;
             }
 
-            table[change] = shared = new SharedEvent(change, previous);
+            shared = new SharedEvent(change, previous);
+            table[change] = shared;
             _oldestFirst.Enqueue(shared);
             Encodings++;
             Bytes += shared.Bytes;

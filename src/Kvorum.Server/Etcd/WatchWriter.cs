@@ -45,8 +45,14 @@ internal sealed class WatchWriter(
     /// </returns>
     public (int Count, long Bytes) Prepare(StreamWatcher watcher, List<KeyEvent> events)
     {
-        var batch = _batch ??= [];
-        var readBefore = watcher.WantsPrevious ? _readBefore ??= call.ReadBefore : null;
+        _batch ??= [];
+        var batch = _batch;
+        if (watcher.WantsPrevious)
+        {
+            _readBefore ??= call.ReadBefore;
+        }
+
+        var readBefore = watcher.WantsPrevious ? _readBefore : null;
         var bytes = 0L;
         var previousBytes = 0L;
         var isReserved = true;

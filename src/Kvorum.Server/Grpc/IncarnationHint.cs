@@ -24,8 +24,9 @@ internal sealed class IncarnationHint
         var last = _last;
         if (last is null || !ReferenceEquals(last.Source, identity))
         {
-            _last = last = new Formatted(identity, string.Join(',', identity.Select(member =>
+            last = new Formatted(identity, string.Join(',', identity.Select(member =>
                 string.Create(CultureInfo.InvariantCulture, $"{member.Node:x}={member.Incarnation >> 32:x}"))));
+            _last = last;
         }
 
         return last.Text;

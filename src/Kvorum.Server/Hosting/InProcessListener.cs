@@ -37,7 +37,13 @@ internal sealed class InProcessListener(
         Task host;
         lock (_lock)
         {
-            host = _isClosed ? throw Stopped() : _host ??= Task.Run(StartAsync, CancellationToken.None);
+            if (_isClosed)
+            {
+                throw Stopped();
+            }
+
+            _host ??= Task.Run(StartAsync, CancellationToken.None);
+            host = _host;
         }
 
         await host.WaitAsync(cancel).ConfigureAwait(false);

@@ -39,8 +39,8 @@ public sealed partial class KvorumServer
         var logger = loggers.CreateLogger<KvorumServer>();
         options = await Task.Run(() => NodeStart.Prepare(OptionCheck.Resolve(options), logger, cancel), cancel)
             .ConfigureAwait(false);
-        if (RequestLimits.Of(options) is var (bytes, operations)
-            && (bytes < options.RequestBytesMax || operations < options.TxnOperationsMax))
+        var (bytes, operations) = RequestLimits.Of(options);
+        if (bytes < options.RequestBytesMax || operations < options.TxnOperationsMax)
         {
             logger.RequestLimitsReduced(bytes, operations);
         }
@@ -92,11 +92,13 @@ public sealed partial class KvorumServer
             Lab = lab,
         };
         await host.OpenFirstAsync(cancel).ConfigureAwait(false);
-        (exchange.HasDialledAll, exchange.Status) = (() => host.Transport.HasDialledAll, () => host.Node.Status);
+        exchange.HasDialledAll = () => host.Transport.HasDialledAll;
+        exchange.Status = () => host.Node.Status;
         _ = host.Node.WaitForAsync(exchange.Observe);
         var context = NewContext(options, metadata, host, tls, recording, audit, jobs, loggers, time);
         lab?.Begin(context, new LabNode(lab, host, context, logger));
-        var (mirror, backups) = (RedisMirror.Of(context, loggers), BackupSchedule.Of(context, logger));
+        var mirror = RedisMirror.Of(context, loggers);
+        var backups = BackupSchedule.Of(context, logger);
         var archiver = Archiver.Of(context, () => host.Node, logger);
         var watch = new MembershipMonitor(
             context.Gate.ForServer(), options, () => host.Transport.ThoseWhoDisownThisNode(), logger, time)
@@ -205,7 +207,8 @@ public sealed partial class KvorumServer
 
     private void StartJobs(BackupSchedule? backups, RedisMirror? mirror, Archiver? archiver)
     {
-        var (jobs, gate) = (_context.Jobs, _context.Gate);
+        var jobs = _context.Jobs;
+        var gate = _context.Gate;
         var urlUpdate = new PeerUrlUpdate(_context, () => Transport.HasOldPeer(), _logger);
         jobs.KeepsFailing += StopIfUnsafe;
         jobs.Start(Job.DashboardMetrics, new MetricsRecorder(_context, Sources).RunAsync);

@@ -192,11 +192,12 @@ internal static class Listeners
 
     private static void Configure(Http2Limits limits, ClientPortOptions port)
     {
-        var (delay, timeout) =
-            (port.PingDelay ?? ConnectionLimits.PingDelay, port.PingTimeout ?? ConnectionLimits.PingTimeout);
+        var delay = port.PingDelay ?? ConnectionLimits.PingDelay;
+        var timeout = port.PingTimeout ?? ConnectionLimits.PingTimeout;
         if (delay > TimeSpan.Zero && timeout > TimeSpan.Zero)
         {
-            (limits.KeepAlivePingDelay, limits.KeepAlivePingTimeout) = (delay, timeout);
+            limits.KeepAlivePingDelay = delay;
+            limits.KeepAlivePingTimeout = timeout;
         }
 
         if (port.StreamsMax > 0)

@@ -45,7 +45,8 @@ internal sealed class PortFilter(bool servesGrpc, IReadOnlyList<string> hosts)
         connection.Features.Set(this);
         try
         {
-            if (Interlocked.Increment(ref _connections) <= MonitoringConnectionsMax || !IsMonitoringOnly)
+            var count = Interlocked.Increment(ref _connections);
+            if (count <= MonitoringConnectionsMax || !IsMonitoringOnly)
             {
                 await next(connection).ConfigureAwait(false);
             }

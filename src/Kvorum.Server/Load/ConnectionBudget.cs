@@ -50,7 +50,9 @@ internal sealed class ConnectionBudget
 
     public ConnectionBudget(MemoryBudget budget, DescriptorBudget descriptors)
     {
-        (_budget, _connections, _heap) = (budget, new ConnectionPool(budget), new HeapLimit(budget.Time));
+        _budget = budget;
+        _connections = new ConnectionPool(budget);
+        _heap = new HeapLimit(budget.Time);
         _pools = new BlockPools(Math.Min(budget.BytesMax / 8, 64 << 20), OnPoolsGrown);
         _gate = new ReadGate(() => budget.BytesOf(MemoryUse.Connections) > budget.ReserveBytes, ScheduleTurn);
         _descriptors = descriptors;
@@ -267,7 +269,8 @@ internal sealed class ConnectionBudget
 
     private void Resize(KvorumNode node)
     {
-        var (status, buffers) = (node.Status, UnreservedBytes);
+        var status = node.Status;
+        var buffers = UnreservedBytes;
         var held = _budget.BytesOf(Pool.Connections) + _budget.BytesOf(Pool.Requests) + buffers;
         _heap.CollectDropped(status.FreeMemoryBytes, _budget.BytesOf(Pool.Connections) > _budget.BytesMax / 2);
         _heap.Update(unusedBytes: status.FreeMemoryBytes - held, mayShrink: held > _budget.BytesMax);

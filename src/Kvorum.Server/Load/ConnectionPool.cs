@@ -90,7 +90,8 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         lock (_lock)
         {
             var kept = Math.Min(_lasting.Count, LastingMax + _tolerated);
-            (_capacity, _shortage) = (capacity, shortage);
+            _capacity = capacity;
+            _shortage = shortage;
             _tolerated = Math.Clamp(kept - LastingMax, 0, ReserveCount * 3 / 2);
         }
     }
@@ -183,7 +184,9 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
                 var connection = owned.Pop();
                 var freed = Math.Max(1, bytesOf(connection));
                 bytes -= freed;
-                (connection.ClosingBytes, connection.Shortage) = (freed, ExcessCount > 0 ? CountShortage : null);
+                var shortage = ExcessCount > 0 ? CountShortage : null;
+                connection.ClosingBytes = freed;
+                connection.Shortage = shortage;
                 Interlocked.Add(ref _closingBytes, freed);
                 closed.Add(connection);
                 if (owned.Count > 0)
@@ -203,8 +206,12 @@ internal sealed class ConnectionPool(MemoryBudget budget, int countMax = ServerL
         var hasSlot = _lasting.Count < LastingMax
             || (_lasting.Count < LastingMax + ReserveCount && budget.MayUseReserve(Pool.Connections, owner));
         connection.Shortage = hasSlot ? null : CountShortage;
-        return hasSlot && budget.TryReserve(MemoryUse.Connections, connection.Bytes, owner)
-            && _lasting.Add(connection);
+        if (!hasSlot || !budget.TryReserve(MemoryUse.Connections, connection.Bytes, owner))
+        {
+            return false;
+        }
+
+        return _lasting.Add(connection);
     }
 
     /// <returns>The connection that must be closed, which may be the new one; null if a slot was free.</returns>

@@ -96,17 +96,20 @@ internal sealed partial class Shortages(ILogger logger, TimeProvider time)
                     return;
                 }
 
-                _recent[kind] = entry = new Entry();
+                entry = new Entry();
+                _recent[kind] = entry;
             }
 
             entry.Count++;
-            (entry.LastAt, entry.Quota) = (time.GetTimestamp(), quota);
+            entry.LastAt = time.GetTimestamp();
+            entry.Quota = quota;
             if (entry.Count > 1 && time.GetElapsedTime(entry.LoggedAt) < RecentTime)
             {
                 return;
             }
 
-            (entry.LoggedAt, entry.LoggedCount) = (entry.LastAt, entry.Count);
+            entry.LoggedAt = entry.LastAt;
+            entry.LoggedCount = entry.Count;
             line = Describe(kind, entry);
         }
 

@@ -19,8 +19,9 @@ internal sealed class MirrorClaim(string dataPath, MirrorTarget target, ILogger 
     {
         try
         {
-            return _isMade = _isMade || (new FileInfo(_path) is { Exists: true } file && file.Length == _line.Length
+            _isMade = _isMade || (new FileInfo(_path) is { Exists: true } file && file.Length == _line.Length
                 && File.ReadAllText(_path) == _line);
+            return _isMade;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

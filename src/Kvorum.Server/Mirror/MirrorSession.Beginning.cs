@@ -215,7 +215,8 @@ internal sealed partial class MirrorSession
         _logger.MirrorFills(
             _target.ToString(), Counted.Keys(_kvorum.Status.KeyCount), Counted.Keys(removed));
         _sweep = Sweep.Fill;
-        _progressAt = _sweptSince = _time.GetTimestamp();
+        _sweptSince = _time.GetTimestamp();
+        _progressAt = _sweptSince;
     }
 
     /// <summary>Writes this process's session token, which fences off any previous writer.</summary>

@@ -134,7 +134,8 @@ internal sealed partial class MirrorSession
         switch (ended)
         {
             case Sweep.Fill:
-                _isComplete = _leased.IsComplete = true;
+                _leased.IsComplete = true;
+                _isComplete = true;
                 Begin();
                 await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);
                 _comparedAt = _time.GetTimestamp();
@@ -151,7 +152,8 @@ internal sealed partial class MirrorSession
                 _publisher.Update(status => status with { LastComparison = found });
                 break;
             default:
-                _isComplete = _leased.IsComplete = true;
+                _leased.IsComplete = true;
+                _isComplete = true;
                 Begin();
                 Add("DEL", _keys.UnleasedRevision);
                 await CommitAsync(withMetadata: true, cancel).ConfigureAwait(false);

@@ -38,7 +38,9 @@ internal sealed class FrameBuffer
     {
         var count = _count;
         var isTooLarge = _flushing.Length > PeerLimits.IdleBufferBytesMax && count < _flushing.Length / 2;
-        (_filling, _flushing) = (isTooLarge ? [] : _flushing, _filling);
+        var filled = _filling;
+        _filling = isTooLarge ? [] : _flushing;
+        _flushing = filled;
         _count = 0;
         return _flushing.AsMemory(0, count);
     }

@@ -114,7 +114,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     /// <param name="hasConnected">Whether this process has connected to the member since it started.</param>
     public void OnDialRefused(ServerMember peer, Uri url, PeerRefusedException refusal, bool hasMet, bool hasConnected)
     {
-        var (reason, status) = (refusal.Reason, Status());
+        var reason = refusal.Reason;
+        var status = Status();
         var contact = new Contact(ContactReason.Member, peer.Name, peer.Node, url);
         switch (refusal.Verdict)
         {
@@ -157,7 +158,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     {
         lock (_lock)
         {
-            (_taken, _news) = ([.. _refusals.Values], new(TaskCreationOptions.RunContinuationsAsynchronously));
+            _taken = [.. _refusals.Values];
+            _news = new(TaskCreationOptions.RunContinuationsAsynchronously);
             _refusals.Clear();
             return (_taken, _isSuspended, _news.Task);
         }
@@ -172,7 +174,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
     {
         lock (_lock)
         {
-            (_suspend = suspend)(_isSuspended);
+            _suspend = suspend;
+            suspend(_isSuspended);
         }
     }
 
@@ -202,7 +205,8 @@ internal sealed class IdentityExchange(ServerOptions options, MemberMetadata not
             _refusals[peer.Node] = contact;
             if (isInDoubt && !_wasSuspended)
             {
-                _wasSuspended = _isSuspended = true;
+                _isSuspended = true;
+                _wasSuspended = true;
                 _suspend?.Invoke(true);
             }
 

@@ -324,7 +324,8 @@ internal sealed partial class PeerLink
             _failedDials = 0;
             if (url == peer.PeerUrl)
             {
-                _suggestedUrl = _configuredUrl = null;
+                _configuredUrl = null;
+                _suggestedUrl = null;
             }
             else
             {

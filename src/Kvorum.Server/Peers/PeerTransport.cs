@@ -287,7 +287,8 @@ internal sealed class PeerTransport : ITransport
         }
 
         // The gate is not null, because it has just accepted the hello.
-        var (gate, output) = (_gate!, connection.Transport.Output);
+        var gate = _gate!;
+        var output = connection.Transport.Output;
         if (received.IsReverse && !link.TryAcceptReverse())
         {
             var refusal = PeerWire.EncodeResponse(

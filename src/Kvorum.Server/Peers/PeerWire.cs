@@ -90,9 +90,11 @@ internal static class PeerWire
         if (!input.StartsWith(ResponseMagic))
         {
             error = "the response does not begin with KVPA (is this a peer port?)";
+            return false;
         }
-        else if (BinaryPrimitives.ReadUInt16LittleEndian(input[VersionOffset..]) is var version
-            && version != ResponseVersion)
+
+        var version = BinaryPrimitives.ReadUInt16LittleEndian(input[VersionOffset..]);
+        if (version != ResponseVersion)
         {
             error = $"peer protocol version {version} in the response where {ResponseVersion} was expected";
         }

@@ -37,9 +37,7 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
         // and id.
         var isProven = former.Count > 1 && former.Any(
             member => MemberUrl.IsSameAddress(member.PeerUrl, own) && (called == member.Node || called == note.Node));
-        var chars = 0;
-        Uri[] urls = isProven ? [] : [.. former.Select(member => member.PeerUrl).OfType<Uri>()
-            .Where((url, i) => (chars += url.AbsoluteUri.Length + 1) <= FormerCharsMax || i == 0)];
+        Uri[] urls = isProven ? [] : TakeWithinLimit(former.Select(member => member.PeerUrl).OfType<Uri>());
         return note.Snapshot is null ? null : new(note.ClusterId, note.Name, isProven, urls);
     }
 
@@ -91,4 +89,21 @@ internal sealed record ReplacementClaim(ulong Cluster, string Name, bool IsProve
     public bool IsAbout(string dialled, IReadOnlyList<ServerMember> members) => IsProven || (Name == dialled
         && (FormerUrls.Count == 0
             || FormerUrls.Any(url => members.Any(member => MemberUrl.IsSameAddress(member.PeerUrl, url)))));
+
+    /// <summary>Returns the leading URLs that fit in <see cref="FormerCharsMax"/>, and always the first.</summary>
+    private static Uri[] TakeWithinLimit(IEnumerable<Uri> urls)
+    {
+        List<Uri> taken = [];
+        var chars = 0;
+        foreach (var url in urls)
+        {
+            chars += url.AbsoluteUri.Length + 1;
+            if (chars <= FormerCharsMax || taken.Count == 0)
+            {
+                taken.Add(url);
+            }
+        }
+
+        return [.. taken];
+    }
 }

@@ -138,7 +138,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             _gate.Shortages.CountRefusal(resource, Tenant.Name); // A NOSPACE alarm is reported separately.
         }
 
-        Memory.MustRespond = IsApplied = true;
+        IsApplied = true;
+        Memory.MustRespond = true;
         return result;
     }
 

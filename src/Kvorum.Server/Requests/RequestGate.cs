@@ -33,10 +33,16 @@ internal sealed class RequestGate
         IKvorum node, NodeMetrics metrics, ServerOptions options, Recording recording, AuditLog? audit, ILogger logger,
         TimeProvider time)
     {
-        (_node, _metrics, Audit, Timeout) = (node, metrics, audit, options.RequestTimeout);
-        (TrustsCertificates, AuditsWrites) = (options.ClientTls.DemandsCertificate, options.Auth.AuditsWrites);
-        (_requiresAuth, _awaitsAuth) = (options.Auth.IsRequired, options.Auth.IsAwaited);
-        (Tenants, Shortages) = (new TenantLedger(() => Auth, time), new Shortages(logger, time));
+        _node = node;
+        _metrics = metrics;
+        Audit = audit;
+        Timeout = options.RequestTimeout;
+        TrustsCertificates = options.ClientTls.DemandsCertificate;
+        AuditsWrites = options.Auth.AuditsWrites;
+        _requiresAuth = options.Auth.IsRequired;
+        _awaitsAuth = options.Auth.IsAwaited;
+        Tenants = new TenantLedger(() => Auth, time);
+        Shortages = new Shortages(logger, time);
         Budget = new MemoryBudget(options.BudgetBytes, options.AnswerBytesMax, Timeout, Tenants, Shortages, time);
         LocalNode?.Admission.OnWait = Shortages.CountWait;
         Limits = RequestLimits.Of(options);
@@ -143,8 +149,12 @@ internal sealed class RequestGate
     public void Open(KvorumNode restarted)
     {
         restarted.Admission.OnWait = Shortages.CountWait;
-        (_metrics, _authBeforeRestart, _node, _closedBecause) =
-            (restarted.Metrics, IsAuthKnown ? Auth : null, restarted, null);
+        var metrics = restarted.Metrics;
+        var auth = IsAuthKnown ? Auth : null;
+        _metrics = metrics;
+        _authBeforeRestart = auth;
+        _node = restarted;
+        _closedBecause = null;
     }
 
     public void OnAuthEnabled() => _awaitsAuth = false;

@@ -87,7 +87,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
 
         // Skip the probe if the node has no peers, because a duplicate then cannot disturb any election. Addresses that
         // this node will bind are skipped below, because binding fails if another process listens there.
-        Contact[] contacts = (identity is not null ? own.Incarnation is null : metadata.Members.Count <= 1) ? [] :
+        var isAlone = identity is not null ? own.Incarnation is null : metadata.Members.Count <= 1;
+        Contact[] contacts = isAlone ? [] :
         [
             new(ContactReason.OwnAddress, metadata.Name, metadata.Node, _address),
             new(ContactReason.LastAddress, metadata.Name, metadata.Node, last),
@@ -111,7 +112,8 @@ internal sealed class IdentityCheck(ServerOptions options, ServerTls tls, ILogge
     /// </summary>
     public void ForgetRefusedForce(MemberMetadata metadata)
     {
-        if (SplitRecord.Read(options.DataPath) is var clusters && clusters.Contains(metadata.ClusterId))
+        var clusters = SplitRecord.Read(options.DataPath);
+        if (clusters.Contains(metadata.ClusterId))
         {
             SplitRecord.Save(options.DataPath, clusters.Except([metadata.ClusterId]));
         }

@@ -196,8 +196,13 @@ internal static class KeyHistory
         foreach (var step in operations.SelectMany(operation => operation.Steps))
         {
             var value = step.Kind == StepKind.CompareValue ? step.Argument : step.IsSeen ? step.SeenValue : 0;
-            for (; value > ValueTable.Absent && seen.Add(value); value = values.Shorter(value))
+            for (; value > ValueTable.Absent; value = values.Shorter(value))
             {
+                if (!seen.Add(value))
+                {
+                    break; // Its prefixes have been recorded too.
+                }
+
                 seenItems.Add(values.LastItem(value));
             }
         }

@@ -165,7 +165,13 @@ internal sealed class TotalOrderHints
 
         demanded.Sort((left, right) => DemandedUpTo(left).CompareTo(DemandedUpTo(right)));
 
-        if (unnoticed.Remove(preferred) || rest.Remove(preferred))
+        var wasRemoved = unnoticed.Remove(preferred);
+        if (!wasRemoved)
+        {
+            wasRemoved = rest.Remove(preferred);
+        }
+
+        if (wasRemoved)
         {
             unnoticed.Insert(0, preferred);
         }
@@ -311,8 +317,15 @@ internal sealed class TotalOrderHints
         var values = _order.Compiled.Values;
         var upTo = readAt;
         var between = new List<int>();
-        for (; values.Length(list) > 0 && (_walked.Add((key, list)) || between.Count > 0); list = values.Shorter(list))
+        for (; values.Length(list) > 0; list = values.Shorter(list))
         {
+            // Stop at a prefix that an earlier walk has covered, unless appends still wait for their lower bound.
+            var isFirstVisit = _walked.Add((key, list));
+            if (!isFirstVisit && between.Count == 0)
+            {
+                return;
+            }
+
             if (_writers.WriterOf(key, list) is not { } writer || writer < 0)
             {
                 return;

@@ -81,10 +81,11 @@ internal sealed class SessionEffects
         foreach (var client in idle)
         {
             _lastUsed.Remove(client);
-            for (var sequence = 1UL; _responses.Remove((client, sequence)); sequence++)
+
+            // Sequence numbers have no gaps, so the first missing one is the end.
+            for (var sequence = 1UL; _responses.ContainsKey((client, sequence)); sequence++)
             {
-                // The loop condition removes the responses. Sequence numbers have no gaps, so the first missing one is
-                // the end.
+                _responses.Remove((client, sequence));
             }
         }
     }

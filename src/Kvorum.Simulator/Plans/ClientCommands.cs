@@ -141,14 +141,19 @@ internal static class ClientCommands
         {
             // If a bug has split the transaction, the response has too few results. The remaining steps then get no
             // observation.
-            seen[i] = steps[i].Kind is StepKind.CompareValue || next == txn.Results.Count
-                ? steps[i]
-                : txn.Results[next++] switch
-                {
-                    RangeResult range => steps[i] with { Seen = Observed(range, steps[i].Key) },
-                    CommandResult command => Seen(steps[i], command),
-                    _ => steps[i],
-                };
+            if (steps[i].Kind is StepKind.CompareValue || next == txn.Results.Count)
+            {
+                seen[i] = steps[i];
+                continue;
+            }
+
+            seen[i] = txn.Results[next] switch
+            {
+                RangeResult range => steps[i] with { Seen = Observed(range, steps[i].Key) },
+                CommandResult command => Seen(steps[i], command),
+                _ => steps[i],
+            };
+            next++;
         }
 
         return seen;

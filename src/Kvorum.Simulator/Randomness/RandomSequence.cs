@@ -11,9 +11,25 @@ internal sealed class RandomSequence(KeyedRandom rng, RandomStreamId stream, ulo
 
     public ulong Bits() => rng.Bits(stream, entity, _counter++);
 
-    public int Below(int bound) => bound <= 1 ? 0 : rng.Below(bound, stream, entity, _counter++);
+    public int Below(int bound)
+    {
+        if (bound <= 1)
+        {
+            return 0;
+        }
 
-    public bool Hits(int perMillion) => perMillion > 0 && rng.Hits(perMillion, stream, entity, _counter++);
+        return rng.Below(bound, stream, entity, _counter++);
+    }
+
+    public bool Hits(int perMillion)
+    {
+        if (perMillion <= 0)
+        {
+            return false;
+        }
+
+        return rng.Hits(perMillion, stream, entity, _counter++);
+    }
 
     /// <summary>Draws a number from <paramref name="min"/> to <paramref name="max"/>, inclusive.</summary>
     public long Between(long min, long max) =>

@@ -66,7 +66,12 @@ internal sealed class AuthInvariants(SimRoster roster, CoverageCounters coverage
         }
 
         var isRefused = status is CommandStatus.PermissionDenied or CommandStatus.UserEmpty;
-        var isRetry = !isRefused && command.Session is { } stamp && !_answered.Add((stamp, command.Identity?.User));
+        var isRetry = false;
+        if (!isRefused && command.Session is { } stamp)
+        {
+            isRetry = !_answered.Add((stamp, command.Identity?.User));
+        }
+
         var isAllowed = _model.Allows(command);
         coverage.ReachIf(isRefused, "auth.denied");
         coverage.ReachIf(isAllowed && _model.IsEnabled && command is Put or Append or Txn, "auth.allowed");

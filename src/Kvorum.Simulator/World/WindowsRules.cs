@@ -68,7 +68,13 @@ internal sealed class WindowsRules(IDisk disk) : IDisk
     {
         try
         {
-            if (_open.Remove(file) && !IsOpen(file.Name) && _deleted.Remove(file.Name))
+            var wasOpen = _open.Remove(file);
+            if (!wasOpen || IsOpen(file.Name))
+            {
+                return;
+            }
+
+            if (_deleted.Remove(file.Name))
             {
                 disk.Delete(file.Name);
             }

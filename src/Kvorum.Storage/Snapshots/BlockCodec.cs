@@ -23,13 +23,14 @@ public sealed class BlockCodec : IDisposable
         {
             _skippedBytes -= block.Length;
         }
-        else if ((_compressor ??= new Compressor(Level)).TryWrap(block, output[..block.Length], out var written)
-            && written <= block.Length / 4 * 3)
-        {
-            return written;
-        }
         else
         {
+            _compressor ??= new Compressor(Level);
+            if (_compressor.TryWrap(block, output[..block.Length], out var written) && written <= block.Length / 4 * 3)
+            {
+                return written;
+            }
+
             _skippedBytes = (long)SkipFactor * block.Length;
         }
 

@@ -71,7 +71,12 @@ internal sealed class TestLink(int seed, int from, int to)
     {
         lock (_lock)
         {
-            return !_isCut && _connections.Add(connection);
+            if (_isCut)
+            {
+                return false;
+            }
+
+            return _connections.Add(connection);
         }
     }
 

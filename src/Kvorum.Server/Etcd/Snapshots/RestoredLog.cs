@@ -108,8 +108,7 @@ internal sealed record RestoredLog(ulong Node, ulong ClusterId, IReadOnlyList<Et
         public Fields(ByteString message)
         {
             using var input = message.CreateCodedInput();
-            uint tag;
-            while ((tag = input.ReadTag()) != 0)
+            for (var tag = input.ReadTag(); tag != 0; tag = input.ReadTag())
             {
                 var field = WireFormat.GetTagFieldNumber(tag);
                 if (WireFormat.GetTagWireType(tag) is WireFormat.WireType.Varint)

@@ -316,8 +316,7 @@ internal sealed class SnapshotContent : IDisposable
             var id = 0L;
             var ttl = 0L;
             using var input = new CodedInputStream(value.ToArray());
-            uint tag;
-            while ((tag = input.ReadTag()) != 0)
+            for (var tag = input.ReadTag(); tag != 0; tag = input.ReadTag())
             {
                 switch (tag)
                 {
