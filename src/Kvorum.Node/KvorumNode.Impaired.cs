@@ -21,9 +21,7 @@ public sealed partial class KvorumNode
         }
 
         var pending = new PendingProposal(DeadlineTick(timeout), _time.GetTimestamp());
-        return !_relay.TryAdd(renewal, pending, isProposed: false) ? null
-            : cancel.CanBeCanceled ? Cancellable(pending, cancel)
-            : pending.Task;
+        return _relay.TryAdd(renewal, pending, isProposed: false) ? Cancellable.WaitAsync(pending, cancel) : null;
     }
 
     private void OnRenewalFrame(ulong peer, RenewalFrame frame)

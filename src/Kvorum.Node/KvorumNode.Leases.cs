@@ -183,6 +183,6 @@ public sealed partial class KvorumNode
 
         _inbox.Add(pending);
         _replicaWorker.Wake(Handoff.AfterCallers);
-        return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
+        return Cancellable.WaitAsync(pending, cancel);
     }
 }

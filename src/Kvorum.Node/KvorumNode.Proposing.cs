@@ -99,6 +99,6 @@ public sealed partial class KvorumNode
         }
 
         _replicaWorker.Wake(Handoff.AfterCallers);
-        return cancel.CanBeCanceled ? Cancellable(pending, cancel) : pending.Task;
+        return Cancellable.WaitAsync(pending, cancel);
     }
 }

@@ -313,20 +313,13 @@ public sealed partial class KvorumNode : IKvorum, IAsyncDisposable
     {
         _inbox.Add(request);
         _replicaWorker.Wake();
-        return cancel.CanBeCanceled ? Cancellable(request, cancel) : request.Task;
+        return Cancellable.WaitAsync(request, cancel);
     }
 
     private long DeadlineTick(TimeSpan timeout)
     {
         var now = _running?.Replica.Now ?? _repair?.Now ?? 0;
         return now + _clock.Due + 1 + Math.Max(1, timeout.Ticks / _options.TickInterval.Ticks);
-    }
-
-    private static async Task<TResult> Cancellable<TResult>(TaskCompletionSource<TResult> pending, CancellationToken cancel)
-    {
-        using var registration = cancel.UnsafeRegister(
-            static (state, token) => ((TaskCompletionSource<TResult>)state!).TrySetCanceled(token), pending);
-        return await pending.Task.ConfigureAwait(false);
     }
 
     private async Task TransferBeforeStopAsync(TimeSpan max)

@@ -84,24 +84,11 @@ public sealed partial class RaftNode
         var from = 0;
         while (from < commands.Length)
         {
-            var count = CountForwardable(commands.Span[from..]);
+            var count = ForwardBatch.CountFitting(commands.Span[from..], ForwardBytesMax);
             _effects.AddSend(new ForwardProposals(
                 _options.Group, _options.Node, leader, _term, propose.RequestId, from, commands.Slice(from, count)));
             from += count;
         }
-    }
-
-    private static int CountForwardable(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
-    {
-        var count = 1;
-        var bytes = commands[0].Length;
-        while (count < commands.Length && bytes + commands[count].Length <= ForwardBytesMax)
-        {
-            bytes += commands[count].Length;
-            count++;
-        }
-
-        return count;
     }
 
     /// <summary>Appends the commands that a follower forwarded, or replies that they were not proposed.</summary>

@@ -36,24 +36,16 @@ public sealed partial class RocksEngine
     /// </summary>
     private long _droppedBytes = long.MaxValue / 2;
 
-    /// <summary>
-    /// The compression ratio (file bytes per raw byte, at most 1), averaged over live rows, history and waste.
-    /// </summary>
-    private double _compression = 1;
-
-    /// <summary>The size of the files when the compression ratio was last measured.</summary>
-    private long _fileBytes;
-
     public long DataBytes
     {
         get
         {
             var used = BytesUsed; // Also refreshes the compression ratio.
-            return _isCounted ? Compressed(_sizes.Total) : used;
+            return _isCounted ? _compression.ToFileBytes(_sizes.Total) : used;
         }
     }
 
-    public long HistoryBytes => _isCounted ? Compressed(Math.Max(0, _sizes.History)) : 0;
+    public long HistoryBytes => _isCounted ? _compression.ToFileBytes(Math.Max(0, _sizes.History)) : 0;
 
     internal bool IsMerging => _reclaimer.IsBusy;
 
@@ -66,7 +58,7 @@ public sealed partial class RocksEngine
     public long FindCompaction(long bytes)
     {
         var revision = 0L;
-        bytes = (long)(bytes / Volatile.Read(ref _compression));
+        bytes = _compression.ToRawBytes(bytes);
         using var cursor = _database.Iterate(_workStart, Keys.Plain(_generation, Table.Superseded + 1, []));
         var isAtKey = cursor.Seek(_workStart);
         for (var entries = 0; isAtKey && entries < CountedRowsMax * EntriesPerRead && bytes > 0;)
@@ -90,19 +82,6 @@ public sealed partial class RocksEngine
             throw new IOException(
                 $"'{_path}' has {free >> 20} MiB free; its next files may need {needed >> 20} MiB.", noSpace);
         }
-    }
-
-    private long Compressed(long bytes) => (long)(bytes * Volatile.Read(ref _compression));
-
-    private void MeasureCompression(long fileBytes)
-    {
-        if (!_isCompressed || Interlocked.Exchange(ref _fileBytes, fileBytes) == fileBytes)
-        {
-            return;
-        }
-
-        var raw = _database.SumOfTables("raw key size", "raw value size");
-        Volatile.Write(ref _compression, fileBytes > 0 && fileBytes < raw ? (double)fileBytes / raw : 1);
     }
 
     private void StoreSizes(Batch batch)
@@ -199,7 +178,8 @@ public sealed partial class RocksEngine
         var free = Volatile.Read(ref _freeBytes);
         var used = BytesUsed;
         var weighted = DataBytes < used / 2 ? used * 2 : free < RequiredFreeBytes ? used : used / 3 * 2;
-        var isDue = ((!_isCounted || Compressed(_sizes.Live) > _reclaimAboveBytes) && used > _reclaimAboveBytes)
+        var mayExceedQuota = !_isCounted || _compression.ToFileBytes(_sizes.Live) > _reclaimAboveBytes;
+        var isDue = (mayExceedQuota && used > _reclaimAboveBytes)
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && weighted > Volatile.Read(ref _bytesGoal));
 

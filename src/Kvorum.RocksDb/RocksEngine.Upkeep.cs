@@ -197,28 +197,4 @@ public sealed partial class RocksEngine
             default: _batch.Put(key, value); break;
         }
     }
-
-    /// <summary>
-    /// Deletes the keys of all other generations (key prefixes): those that a snapshot replaced, and any left by an
-    /// incomplete snapshot load.
-    /// </summary>
-    private void DropOtherGenerations()
-    {
-        if (_generation > 1)
-        {
-            _batch.DeleteRange(Keys.Generation(1), Keys.Generation(_generation));
-        }
-
-        // Delete later generations only if they have keys. A needless range tombstone would prevent the next
-        // snapshot's files from being ingested into the last level.
-        var start = Keys.Generation(_generation + 1);
-        var end = Keys.Generation(uint.MaxValue);
-        using var cursor = _database.Iterate(start, end);
-        if (cursor.Seek(start))
-        {
-            _batch.DeleteRange(start, end);
-        }
-
-        _database.Write(_batch);
-    }
 }

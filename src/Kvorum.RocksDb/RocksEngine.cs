@@ -31,6 +31,7 @@ public sealed partial class RocksEngine : IDeltaEngine
     private readonly IDisposable? _trimming;
     private readonly long _reclaimAboveBytes;
     private readonly bool _isCompressed;
+    private readonly CompressionRatio _compression;
 
     /// <summary>
     /// Holds the writes that bypass staging, such as a snapshot's work list and compaction's deletes.
@@ -77,6 +78,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         _buffersBytesMax = options.WriteBuffersMax * options.WriteBufferBytes;
         _database = database;
         _isCompressed = options.IsCompressed;
+        _compression = new CompressionRatio(database, options.IsCompressed);
         _staging = new Staging(database);
         _loaders = [.. Enumerable.Range(0, 3).Select(i => new TableLoader(database, Path.Combine(path, $"{i}.load")))];
         _reclaimer = new SpaceReclaimer(database);
@@ -99,7 +101,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             _caches = new ScanCaches(state.Revision);
             _index = new ChangeIndex(database, _generation);
             _index.Open(state.Revision, _batch);
-            DropOtherGenerations();
+            Generations.DropOthers(_database, _batch, _generation);
             _newest = NewPublishedState(state, number: 1);
             _trimming = NativeHeap.StartTrimming();
         }
@@ -134,7 +136,7 @@ public sealed partial class RocksEngine : IDeltaEngine
                 var fileBytes = _database.Property("rocksdb.live-sst-files-size");
                 _bufferedBytes = _database.Property("rocksdb.cur-size-all-mem-tables");
                 _bytesUsed = fileBytes + _bufferedBytes;
-                MeasureCompression(fileBytes);
+                _compression.Measure(fileBytes);
 
                 // Check for background errors here, because even an idle node polls this property.
                 _database.ReportBackgroundError();
@@ -176,7 +178,7 @@ public sealed partial class RocksEngine : IDeltaEngine
             engine = new RocksEngine(path, database, options);
             if (identity is { } owner)
             {
-                engine.EnsureOwner(owner);
+                DatabaseOwner.Ensure(database, engine._batch, owner, path);
             }
 
             return engine;
@@ -279,7 +281,7 @@ public sealed partial class RocksEngine : IDeltaEngine
         Enter(state);
         if (isLoaded)
         {
-            DropOtherGenerations();
+            Generations.DropOthers(_database, _batch, _generation);
         }
 
         ChooseCompression();
@@ -340,19 +342,6 @@ public sealed partial class RocksEngine : IDeltaEngine
         _batch.Dispose();
         _newest.Release();
         _database.Release();
-    }
-
-    private void EnsureOwner(EngineIdentity owner)
-    {
-        if (_database.Get(_database.NewestReads, Keys.Identity) is { Length: > 0 } stored)
-        {
-            owner.EnsureMatches(stored, _path);
-        }
-        else
-        {
-            _batch.Put(Keys.Identity, owner.Encode());
-            _database.Write(_batch);
-        }
     }
 
     private void Enter(in EngineState state)

@@ -147,19 +147,10 @@ public abstract partial class EngineContractTests
     {
         var copy = Open();
         copy.Clear();
-        var loader = new Loader(copy);
+        var loader = new EngineLoader(copy);
         view.ScanAll(ref loader);
         copy.LoadCompacted(view.CompactedRevision);
         copy.Publish(view.Applied, view.Revision);
         return copy;
-    }
-
-    private sealed class Loader(IEngine engine) : IRowVisitor
-    {
-        public bool Visit(in Row row)
-        {
-            engine.Load(row);
-            return true;
-        }
     }
 }

@@ -1,3 +1,5 @@
+using Kvorum.Protocol.Resp;
+
 namespace Kvorum.Server.Mirror;
 
 /// <summary>An error that ends a mirror session. The mirror retries automatically.</summary>
@@ -37,5 +39,14 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
         };
 
         bool Has(string text) => error.Contains(text, StringComparison.Ordinal);
+    }
+
+    /// <summary>Throws for the first error response, because EXEC's own error does not give the cause.</summary>
+    public static void ThrowIfRejected(IEnumerable<RespValue> responses)
+    {
+        if (responses.FirstOrDefault(response => response.IsError) is { IsError: true } error)
+        {
+            throw OfRedis(error.Text);
+        }
     }
 }

@@ -21,7 +21,7 @@ internal sealed partial class MirrorSession
         Add("WATCH", _keys.Session);
         Add("MGET", _keys.Cluster, _keys.Session, _keys.Alive, _keys.Revision, _keys.UnleasedRevision, _keys.Node);
         var responses = await _connection.AskAsync(_requests, cancel).ConfigureAwait(false);
-        ThrowIfRejected(responses);
+        MirrorException.ThrowIfRejected(responses);
         var metadata = responses[1].Items.Select(item => item.IsNull ? null : item.Text).ToList();
         var session = responses[1].Items[1] is { IsNull: false } token ? token.Bytes.ToArray() : null;
         _ = long.TryParse(

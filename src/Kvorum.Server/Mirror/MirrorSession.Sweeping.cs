@@ -214,7 +214,7 @@ internal sealed partial class MirrorSession
         int[] wrong =
         [
             .. Enumerable.Range(0, rows.Count)
-                .Where(i => missing.Contains(i) || !IsSame(rows[i], lists[i], responses[i])),
+                .Where(i => missing.Contains(i) || !MirroredValue.Matches(rows[i], lists[i], responses[i])),
         ];
         if (wrong.Length == 0)
         {
@@ -232,7 +232,8 @@ internal sealed partial class MirrorSession
         _publisher.Update(status => status with { Repaired = status.Repaired + wrong.Length });
         _logger.MirrorRepaired(
             _target.ToString(), Counted.Keys(wrong.Length),
-            UserInputText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)), WordsFor(responses[wrong[0]]));
+            UserInputText.Excerpt(Encoding.UTF8.GetString(rows[wrong[0]].Key)),
+            MirroredValue.Describe(responses[wrong[0]]));
     }
 
     private async Task<IReadOnlyList<RespValue>> AskForValuesAsync(CancellationToken cancel)
@@ -247,19 +248,6 @@ internal sealed partial class MirrorSession
             throw ResyncNeeded($"another client wrote a value that is too large to be compared ({error.Message})");
         }
     }
-
-    private static bool IsSame(KeyValue row, List<string>? list, RespValue found) =>
-        list is null
-            ? found is { Kind: RespKind.Bulk, IsNull: false } && found.Bytes.Span.SequenceEqual(row.Value)
-            : found.Kind is RespKind.Array && found.Items.Select(item => item.Text).SequenceEqual(list);
-
-    private static string WordsFor(RespValue found) => found.Kind switch
-    {
-        RespKind.Error => "a value of another type",
-        RespKind.Bulk when found.Bytes.IsEmpty => "nothing",
-        RespKind.Array when found.Items.Count == 0 => "no list",
-        _ => "another value",
-    };
 
     /// <summary>Runs one SCAN step, and deletes the keys that the store does not have.</summary>
     /// <param name="revision">The revision to compare with; 0 for the newest.</param>
@@ -305,7 +293,7 @@ internal sealed partial class MirrorSession
     {
         var scan = new RedisRequest("SCAN", cursor, "MATCH", _keys.Pattern, "COUNT", MirrorLimits.ScanKeys);
         var responses = await _connection.AskAsync([scan], cancel).ConfigureAwait(false);
-        ThrowIfRejected(responses);
+        MirrorException.ThrowIfRejected(responses);
         return (responses[0].Items[0].Text, [.. responses[0].Items[1].Items.Select(name => name.Bytes.ToArray())]);
     }
 }

@@ -320,7 +320,7 @@ internal sealed partial class MirrorSession
         }
 
         var executed = responses[^3];
-        ThrowIfRejected(responses.Concat(executed.Items));
+        MirrorException.ThrowIfRejected(responses.Concat(executed.Items));
         if (executed.IsNull
             || !(IsFenced(responses[^1]) || await WasEvictedAsync(responses[^1], cancel).ConfigureAwait(false)))
         {
@@ -415,15 +415,6 @@ internal sealed partial class MirrorSession
 
     private bool IsFenced(RespValue session) =>
         _fence is null ? session.IsNull : !session.IsNull && session.Bytes.Span.SequenceEqual(_fence);
-
-    /// <summary>Throws for the first error response, because EXEC's own error does not give the cause.</summary>
-    private static void ThrowIfRejected(IEnumerable<RespValue> responses)
-    {
-        if (responses.FirstOrDefault(response => response.IsError) is { IsError: true } error)
-        {
-            throw MirrorException.OfRedis(error.Text);
-        }
-    }
 
     private byte[] Self() => Encoding.UTF8.GetBytes(
         string.Create(CultureInfo.InvariantCulture, $"{_kvorum.Status.Name} {_kvorum.Status.Node:x16}"));
