@@ -76,7 +76,7 @@ public sealed class TraceTests(TracedCluster traced) : IClassFixture<TracedClust
     }
 
     [Fact]
-    public async Task A_leases_renewals_have_no_spans()
+    public async Task A_leases_background_renewals_have_no_spans()
     {
         using var client = Connect(traced.Cluster.Nodes[0].ClientUrl);
         Lease? lease = null;
@@ -96,7 +96,15 @@ public sealed class TraceTests(TracedCluster traced) : IClassFixture<TracedClust
         // Spans are exported in the order in which they end.
         var later = await TracedCluster.TraceAsync(() => Task.CompletedTask);
         await Wait.UntilAsync("a later span", Wait.Usual, () => Receiver.Spans.Any(span => span.Trace == later));
-        Assert.DoesNotContain(Receiver.Spans, span => span.Name == "LeaseKeepAlive");
+        Assert.DoesNotContain(Receiver.Spans, IsRenewal);
+
+        // A renewal that the program makes itself keeps its span.
+        await client.RenewLeaseAsync(renewed.Id);
+        await Wait.UntilAsync("the span of an explicit renewal", Wait.Usual, () => Receiver.Spans.Any(IsRenewal));
+
+        // The listener also receives the spans of other tests in this process, which call other nodes.
+        bool IsRenewal(ReceivedSpan span) => span.Name == "LeaseKeepAlive"
+            && span.Tags.GetValueOrDefault("server.port") == $"{new Uri(traced.Cluster.Nodes[0].ClientUrl).Port}";
     }
 
     [Theory]
