@@ -26,7 +26,7 @@ internal static class Failover
     private static async Task<double> MeasureAsync(StoreNode[] nodes, Action<StoreNode> fail, Action<StoreNode> heal)
     {
         Array.ForEach(nodes, node => node.WaitUntilHealthy());
-        await Task.Delay(TimeSpan.FromSeconds(1)); // A node that has just returned must reconnect to both peers.
+        Array.ForEach(nodes, node => WaitUntilConnected(node, peers: nodes.Length - 1));
         var leader = nodes[Http.IndexOfLeader(nodes.Select(node => node.Url))];
         using var caller = new StoreCaller(nodes.First(node => node != leader).Url);
         await caller.PutAsync("failover", "before");
@@ -37,6 +37,15 @@ internal static class Failover
         heal(leader);
         return clock.Elapsed.TotalMilliseconds;
     }
+
+    /// <summary>Waits for all peer connections, which a node that has just returned needs for an election.</summary>
+    private static void WaitUntilConnected(StoreNode node, int peers) => Http.Poll(() =>
+    {
+        var metrics = Http.Get($"{node.Url}/metrics").Split('\n');
+        var connected = metrics.Count(line => line.EndsWith(" 1", StringComparison.Ordinal)
+            && line.Split('{')[0] is "kvorum_peer_connected" or "etcd_network_active_peers");
+        return connected == peers ? metrics : null;
+    });
 
     /// <summary>
     /// Starts puts until one succeeds. They overlap, because a put that was forwarded to the failed leader can hang
