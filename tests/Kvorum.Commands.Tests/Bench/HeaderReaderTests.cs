@@ -35,6 +35,18 @@ public sealed class HeaderReaderTests
     }
 
     [Fact]
+    public async Task The_headers_of_an_unknown_stream_are_read_and_still_fill_the_table()
+    {
+        var reader = new HeaderReader();
+        byte[] block = [0x88, 0x00, 1, (byte)'a', 1, (byte)'b', .. GrpcStatusFive];
+
+        var cancel = TestContext.Current.CancellationToken;
+        await Task.Run(() => reader.Read(block, stream: null), cancel).WaitAsync(Wait.Usual, cancel);
+
+        Assert.Equal("NotFound: ", FailureOf(reader, [0x88, 0x80 | 62]));
+    }
+
+    [Fact]
     public void A_smaller_table_forgets_its_oldest_fields()
     {
         var reader = new HeaderReader();

@@ -45,7 +45,8 @@ internal sealed class HeaderReader
             var kind = block[0];
             if (kind >= 0x80)
             {
-                stream?.Take(FieldAt(Number(ref block, prefixBits: 7)));
+                var field = FieldAt(Number(ref block, prefixBits: 7));
+                stream?.Take(field);
             }
             else if (kind >= 0x40)
             {
@@ -63,7 +64,8 @@ internal sealed class HeaderReader
             }
             else
             {
-                stream?.Take(Literal(ref block, prefixBits: 4));
+                var field = Literal(ref block, prefixBits: 4);
+                stream?.Take(field);
             }
         }
     }
