@@ -15,6 +15,7 @@ public sealed class ChangedValueTests
         IsReported(new Dictionary<string, Wallet> { ["secret"] = new Wallet().Deposit(5) }, "$.balance");
         IsReported(new Bill { Lines = [new(2)] }.Close(), "$.total");
         IsReported(new ValueTests.Offer(), "$.hasDiscount");
+        IsReported(new Receipt().Close(), "$");
         Assert.Contains(Warnings(Value.ForString("card")), line => line.Contains("$.stringValue"));
     }
 
@@ -116,6 +117,21 @@ public sealed class ChangedValueTests
         public Bill Close()
         {
             _total++;
+            return this;
+        }
+    }
+
+    private sealed class Receipt
+    {
+        private decimal? _sum;
+
+        public int Id { get; set; }
+
+        public decimal Total => _sum ?? throw new InvalidOperationException("The receipt is still open.");
+
+        public Receipt Close()
+        {
+            _sum = 5;
             return this;
         }
     }

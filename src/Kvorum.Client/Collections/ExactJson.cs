@@ -148,8 +148,9 @@ internal sealed class ExactJson<T>
             var loss = JsonCheck.FindLoss(value, () => JsonContracts.Try(RecordCopy));
             if (loss is null && policy is { IsEnabled: true })
             {
+                // If a getter throws on the copy but not on the value, the member is unknown, so report the root.
                 var changed = JsonContracts.Try(() => ChangedMembers.Find(value, last ?? RecordCopy(), RecordCopy));
-                var refused = policy.Apply(typeof(T), changed ?? []);
+                var refused = policy.Apply(typeof(T), changed ?? ["$"]);
                 loss = refused is null ? null : $"{refused} {JsonCheck.Changed}";
             }
 
