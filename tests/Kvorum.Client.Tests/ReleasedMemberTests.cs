@@ -37,6 +37,23 @@ public sealed class ReleasedMemberTests(ClusterFixture nodes)
         Assert.False(await set.RemoveAsync(new Letter { Id = 1, To = ValueEffectTests.Once() }));
     }
 
+    [Fact]
+    public async Task A_lazy_sequence_in_a_marked_field_is_never_enumerated()
+    {
+        var set = new DistributedSet<Letter>(nodes.Client, "members/lazy");
+        var reads = 0;
+        var counted = Enumerable.Range(0, 3).Select(_ => Interlocked.Increment(ref reads));
+
+        foreach (var sequence in new[] { counted, counted.AsQueryable() })
+        {
+            Assert.True(await set.AddAsync(new Letter { Scratch = sequence }));
+            Assert.True(await set.ContainsAsync(new Letter { Scratch = sequence }));
+            Assert.True(await set.RemoveAsync(new Letter { Scratch = sequence }));
+        }
+
+        Assert.Equal(0, reads);
+    }
+
     private async Task CheckAsync<T>(T value, string release, string stored)
         where T : notnull
     {

@@ -1,3 +1,4 @@
+using System.Collections;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -74,8 +75,8 @@ internal sealed class ExactJson<T>
     }
 
     /// <summary>
-    /// Makes the serialization of tasks, lazy values and similar objects throw. They may occur in fields that are
-    /// marked as not serialized, and their getters could block or start work.
+    /// Makes the serialization of tasks, lazy values, iterators and similar objects throw. They may occur in fields
+    /// that are marked as not serialized, and reading them could block, start work or consume items.
     /// </summary>
     private static void RefuseBehaviour(JsonTypeInfo type)
     {
@@ -84,6 +85,18 @@ internal sealed class ExactJson<T>
         {
             type.OnSerializing = _ => throw new NotSupportedException($"{type.Type} holds no data.");
         }
+
+        foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
+        {
+            if (member.Get is { } get)
+            {
+                member.Get = owner => RefuseLazySequence(get(owner));
+            }
+        }
+
+        static object? RefuseLazySequence(object? value) => value is IEnumerator or IQueryable
+            ? throw new NotSupportedException($"{value.GetType()} is a lazy sequence.")
+            : value;
     }
 
     /// <returns>
