@@ -83,6 +83,9 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
     internal bool IsClosing => _invoker.Closing.IsCancellationRequested;
 
+    /// <summary>Whether <see cref="LeaveLocksToExpire"/> was called, as a host does when its stop times out.</summary>
+    internal bool LeavesLocks => _leases.LeavesLocks;
+
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>
     public async Task<KeyValue?> GetAsync(Bytes key, ReadOptions? options = null, CancellationToken cancel = default)

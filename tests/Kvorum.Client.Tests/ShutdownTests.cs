@@ -67,6 +67,23 @@ public sealed class ShutdownTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task An_item_of_an_unregistered_queue_that_outlasts_the_stop_uses_no_attempt()
+    {
+        using var host = await StartAsync();
+        var client = host.Services.GetRequiredService<KvorumClient>();
+        var queue = new DistributedQueue<int>(_other, _name) { AttemptsMax = 1 };
+        await queue.EnqueueAsync(7);
+        await using var taken = await new DistributedQueue<int>(client, _name, Hour).TakeAsync();
+
+        await host.StopAsync(new CancellationToken(canceled: true));
+        await client.DisposeAsync();
+        await _other.RevokeLeaseAsync(taken.LeaseId);
+
+        await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal((7, 1), (again.Value, again.Attempt));
+    }
+
+    [Fact]
     public async Task Disposing_a_client_without_a_stop_uses_the_attempt()
     {
         using var host = await StartAsync();

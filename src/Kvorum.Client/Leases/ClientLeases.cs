@@ -31,6 +31,9 @@ internal sealed class ClientLeases(RetryingInvoker invoker)
 
     private volatile bool _leavesLocks;
 
+    /// <summary>Whether <see cref="LeaveLocksToExpire"/> was called.</summary>
+    public bool LeavesLocks => _leavesLocks;
+
     /// <summary>Chooses a random lease id on the client, so that a retried grant creates no second lease.</summary>
     public static long DrawId() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
