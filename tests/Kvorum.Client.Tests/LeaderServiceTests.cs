@@ -33,6 +33,56 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_service_that_outlasts_the_shutdown_timeout_keeps_its_leadership()
+    {
+        var release = new TaskCompletionSource();
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(50))
+            .AddKvorumClient(nodes.Client.Options with { DisposalWait = Wait.Usual })
+            .AddKvorumLeaderService(_name, (_, _) => new Scripted(_ => IgnoreStopAsync()), Long);
+        using var host = builder.Build();
+        await host.StartAsync();
+        await EventsAreAsync("starts");
+
+        await host.StopAsync();
+        await host.Services.GetRequiredService<KvorumClient>().DisposeAsync();
+
+        Assert.Equal(1, await _client.CountAsync(KeyRange.Prefix($"leader-services/{_name}/")));
+        release.SetResult();
+
+        Task IgnoreStopAsync()
+        {
+            _events.Enqueue("starts");
+            return release.Task;
+        }
+    }
+
+    [Fact]
+    public async Task A_client_that_outlives_its_host_does_not_renew_the_leadership_forever()
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(50))
+            .AddKvorumClient(nodes.Client.Options)
+            .AddKvorumLeaderService(_name, (_, _) => new SlowToStop(_events.Enqueue), TimeSpan.FromSeconds(2));
+        using var host = builder.Build();
+        await host.StartAsync();
+        await Wait.UntilAsync("the service", Wait.Usual, () => !_events.IsEmpty);
+
+        await host.StopAsync();
+
+        await CandidatesAsync(0);
+    }
+
+    [Fact]
+    public void The_applications_own_service_is_still_the_one_that_resolves()
+    {
+        using var services = new ServiceCollection().AddSingleton<IHostedService>(new SlowToStop(_events.Enqueue))
+            .AddKvorumClient(nodes.Client.Options).BuildServiceProvider();
+
+        Assert.IsType<SlowToStop>(services.GetRequiredService<IHostedService>());
+    }
+
+    [Fact]
     public async Task A_service_that_throws_resigns_and_stops_its_host()
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
@@ -166,6 +216,19 @@ public sealed class LeaderServiceTests(ClusterFixture nodes)
     private sealed class Scripted(Func<CancellationToken, Task> run) : BackgroundService
     {
         protected override Task ExecuteAsync(CancellationToken stoppingToken) => run(stoppingToken);
+    }
+
+    /// <summary>Has no task that shows when its work ends, and waits in its stop until that times out.</summary>
+    private sealed class SlowToStop(Action<string> record) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken)
+        {
+            record("starts");
+            return Task.CompletedTask;
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) =>
+            Task.WhenAny(Task.Delay(Timeout.Infinite, cancellationToken));
     }
 
     private sealed class FailingJob(Leadership leadership, string key) : BackgroundService
