@@ -224,6 +224,43 @@ public sealed class HistoryTrimTests
     }
 
     [Fact]
+    public void Bytes_that_were_freed_after_the_measurement_are_not_freed_again()
+    {
+        using var engine = MemoryEngine.Create();
+        var machine = new KvMachine(engine, new KvOptions());
+        for (var i = 0; i < 100; i++)
+        {
+            Apply(new Put("key"u8.ToArray(), new byte[20_000]));
+        }
+
+        var measured = machine.BytesUsed;
+        var wanted = HistoryTrimmer.FindCompaction(machine, MiB, measured);
+        Assert.InRange(wanted, 50, 60);
+
+        CompactAt(wanted / 2);
+        Assert.InRange(HistoryTrimmer.FindCompaction(machine, MiB, measured), wanted - 1, wanted + 1);
+
+        CompactAt(wanted + 2);
+        Assert.Equal(0, HistoryTrimmer.FindCompaction(machine, MiB, measured));
+
+        void CompactAt(long revision)
+        {
+            Apply(new Compact(revision));
+            while (engine.DoMaintenance())
+            {
+            }
+        }
+
+        void Apply(Command command)
+        {
+            var payload = new byte[CommandCodec.Size(command)];
+            CommandCodec.Encode(command, payload);
+            machine.Apply(new LogEntry(new EntryId(new Term(1), machine.Applied.Next), EntryKind.Command, payload));
+            machine.Publish();
+        }
+    }
+
+    [Fact]
     public async Task Deleting_every_other_key_ends_the_alarm()
     {
         await using var cluster = await TestCluster.StartAsync(1, options => options with { EngineBytesMax = Quota });

@@ -48,6 +48,17 @@ internal sealed class HistoryTrimmer(
     /// <summary>Returns the limit at which trimming leaves the given number of bytes.</summary>
     public static long LimitThatKeeps(long bytes) => bytes / (StepsPerLimit - 3) * StepsPerLimit;
 
+    /// <summary>
+    /// Returns the revision to compact at, or 0 for none. It runs on the applier's thread, which may have dropped the
+    /// rows of an earlier compaction since the measurement. Those bytes must not be freed again from newer history.
+    /// </summary>
+    /// <param name="measuredBytes">The size of the data from which <paramref name="bytesToFree"/> was computed.</param>
+    public static long FindCompaction(KvMachine machine, long bytesToFree, long measuredBytes)
+    {
+        var freedBytes = Math.Max(0, measuredBytes - machine.BytesUsed);
+        return freedBytes < bytesToFree ? machine.Engine.FindCompaction(bytesToFree - freedBytes) : 0;
+    }
+
     public void OnTick(long now, RaftNode raft)
     {
         _wantedBytes = _found is null ? requests.Gate.TakeWantedBytes() : _wantedBytes;
@@ -63,8 +74,9 @@ internal sealed class HistoryTrimmer(
         RecordAge(now, raft);
         var (limit, resource) = Limit(now, engineBytesMax);
         var step = limit / StepsPerLimit;
-        var shortfall = state.Machine.BytesUsed - _wantedBytes;
-        var excess = Math.Max(state.Machine.BytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
+        var bytesUsed = state.Machine.BytesUsed;
+        var shortfall = bytesUsed - _wantedBytes;
+        var excess = Math.Max(bytesUsed - limit, Math.Max(0, shortfall) - (2 * step));
         if (excess <= -2 * step || raft.Leader is null || !options.TrimsHistory(state.Machine)
             || state.Machine.IsCorrupt)
         {
@@ -83,7 +95,7 @@ internal sealed class HistoryTrimmer(
             && now - _last.Tick >= (isUrgent && _engine.CompactedRevision >= _last.Revision ? 1 : _second))
         {
             _last = (0, now);
-            var query = new ApplierQuery<long>(machine => machine.Engine.FindCompaction(excess + (3 * step)));
+            var query = new ApplierQuery<long>(machine => FindCompaction(machine, excess + (3 * step), bytesUsed));
             _found = query.Task;
             state.Applier.Ask(query);
             state.Worker.Wake();
