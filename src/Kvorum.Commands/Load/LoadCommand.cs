@@ -39,7 +39,7 @@ internal sealed class LoadCommand
 
     private readonly Option<bool> _dryRun = new("--dry-run")
     {
-        Description = "Only check the file and count its keys, without connecting.",
+        Description = "Only check the file and count its keys.",
     };
 
     public static Command Create()
