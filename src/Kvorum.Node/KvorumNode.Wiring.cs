@@ -66,7 +66,7 @@ public sealed partial class KvorumNode
         _time = time;
         _logger = logger;
         _ticksPerSecond = Math.Max(1, TimeSpan.TicksPerSecond / options.TickInterval.Ticks);
-        _inbox = new ReplicaInbox(options.InboxMax, options.Memory.MessageBytes);
+        _inbox = new ReplicaInbox(options.InboxMax, options.Memory.MessageBytes, Metrics);
         Gate = NewGate();
 
         _readable = new ReadableEngine(recovery.Machine.Engine)

@@ -147,9 +147,23 @@ public sealed class PendingTests
     }
 
     [Fact]
+    public void A_full_inbox_counts_the_messages_that_it_drops()
+    {
+        var metrics = new NodeMetrics();
+        var inbox = new ReplicaInbox(callersMax: 2, messageBytesMax: 1000, metrics);
+
+        for (var i = 0; i < ReplicaInbox.MessagesMax + 3; i++)
+        {
+            inbox.AddProgress(peer: 2);
+        }
+
+        Assert.Equal(3, metrics.FramesDropped);
+    }
+
+    [Fact]
     public void Reads_that_wait_for_a_quorum_take_places_of_the_inbox()
     {
-        var inbox = new ReplicaInbox(callersMax: 2, messageBytesMax: 1000);
+        var inbox = new ReplicaInbox(callersMax: 2, messageBytesMax: 1000, new NodeMetrics());
         inbox.Add(Read());
         inbox.Add(Read());
         List<Input> inputs = [];
@@ -241,7 +255,7 @@ public sealed class PendingTests
     }
 
     private Proposals NewProposals(int callersMax = 100) =>
-        new(new ReplicaInbox(100, 1000), () => _completions, new NodeMetrics(), callersMax, 1000, 100, 1000, 7);
+        new(new ReplicaInbox(100, 1000, new()), () => _completions, new NodeMetrics(), callersMax, 1000, 100, 1000, 7);
 
     private void Settle(PendingProposals pending, params LogEntry[] entries)
     {

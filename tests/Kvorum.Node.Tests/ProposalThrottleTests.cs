@@ -38,7 +38,7 @@ public sealed class ProposalThrottleTests
     {
         var engine = new ReadableEngine(MemoryEngine.Create());
         return new Proposals(
-            new ReplicaInbox(1_000, long.MaxValue),
+            new ReplicaInbox(1_000, long.MaxValue, new NodeMetrics()),
             () => new CompletionBatcher(new ThreadExecutor(), engine, TimeProvider.System, new()),
             new NodeMetrics(), 1_000, 64 * Large, 100, 8 * Large, 0);
     }

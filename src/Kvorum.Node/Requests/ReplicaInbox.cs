@@ -6,7 +6,7 @@ namespace Kvorum.Node;
 /// The thread-safe queue of inputs, reads and admin requests for the replica's loop. Writes are queued in
 /// <see cref="Proposals"/> instead. When the inbox is full, client requests are refused and peer messages are dropped.
 /// </summary>
-internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
+internal sealed class ReplicaInbox(int callersMax, long messageBytesMax, NodeMetrics metrics)
 {
     /// <summary>The most queued peer messages. Further ones are dropped, which Raft treats as network loss.</summary>
     public const int MessagesMax = 65_536;
@@ -23,9 +23,6 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
     private long _messageBytes;
     private int _readsHeld;
     private volatile string? _closedBecause;
-
-    /// <summary>Messages dropped because the replica fell behind.</summary>
-    public long Dropped { get; private set; }
 
     /// <summary>Queues a linearizable read.</summary>
     public void Add(PendingRead read)
@@ -92,7 +89,7 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax)
         {
             if (_messages >= MessagesMax || !Fits(bytes, _messageBytes, messageBytesMax) || _closedBecause is not null)
             {
-                Dropped++;
+                Interlocked.Increment(ref metrics.FramesDropped);
                 return;
             }
 
