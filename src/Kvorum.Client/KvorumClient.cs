@@ -83,8 +83,10 @@ public sealed partial class KvorumClient : IDisposable, IAsyncDisposable
 
     internal bool IsClosing => _invoker.Closing.IsCancellationRequested;
 
-    /// <summary>Whether <see cref="LeaveLocksToExpire"/> was called, as a host does when its stop times out.</summary>
-    internal bool LeavesLocks => _leases.LeavesLocks;
+    /// <summary>
+    /// Whether the client is being disposed after <see cref="LeaveLocksToExpire"/>, as when a host's stop times out.
+    /// </summary>
+    internal bool IsClosingLate => IsClosing && _leases.LeavesLocks;
 
     /// <summary>Reads a key.</summary>
     /// <returns>Null if the key does not exist.</returns>

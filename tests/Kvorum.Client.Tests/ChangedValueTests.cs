@@ -123,15 +123,15 @@ public sealed class ChangedValueTests
 
     private sealed class Receipt
     {
-        private decimal? _sum;
+        private decimal? _total;
 
         public int Id { get; set; }
 
-        public decimal Total => _sum ?? throw new InvalidOperationException("The receipt is still open.");
+        public decimal Total => _total ?? throw new InvalidOperationException("The receipt is still open.");
 
         public Receipt Close()
         {
-            _sum = 5;
+            _total = 5;
             return this;
         }
     }

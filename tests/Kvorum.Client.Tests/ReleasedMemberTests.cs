@@ -38,7 +38,7 @@ public sealed class ReleasedMemberTests(ClusterFixture nodes)
     }
 
     [Fact]
-    public async Task A_lazy_sequence_in_a_marked_field_is_never_enumerated()
+    public async Task An_iterator_or_query_in_a_marked_field_is_not_enumerated()
     {
         var set = new DistributedSet<Letter>(nodes.Client, "members/lazy");
         var reads = 0;

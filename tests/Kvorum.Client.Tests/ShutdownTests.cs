@@ -84,6 +84,20 @@ public sealed class ShutdownTests(ClusterFixture nodes)
     }
 
     [Fact]
+    public async Task A_failure_still_counts_on_a_client_that_outlives_its_host()
+    {
+        using var host = await StartAsync();
+        var queue = new DistributedQueue<int>(host.Services.GetRequiredService<KvorumClient>(), _name);
+        await queue.EnqueueAsync(7);
+        await host.StopAsync(new CancellationToken(canceled: true));
+
+        await (await queue.TakeAsync()).DisposeAsync();
+
+        await using var again = await queue.TakeAsync().WaitAsync(Wait.Usual);
+        Assert.Equal(2, again.Attempt);
+    }
+
+    [Fact]
     public async Task Disposing_a_client_without_a_stop_uses_the_attempt()
     {
         using var host = await StartAsync();

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -88,7 +89,8 @@ internal sealed class ExactJson<T>
 
         foreach (var member in type.Properties.Where(member => JsonMembers.IsMarked(type, member)))
         {
-            if (member.Get is { } get)
+            // A property is stored despite its mark, so the first pass has read it already.
+            if (member is { Get: { } get, AttributeProvider: not PropertyInfo })
             {
                 member.Get = owner => RefuseLazySequence(get(owner));
             }
@@ -162,8 +164,11 @@ internal sealed class ExactJson<T>
             if (loss is null && policy is { IsEnabled: true })
             {
                 // If a getter throws on the copy but not on the value, the member is unknown, so report the root.
-                var changed = JsonContracts.Try(() => ChangedMembers.Find(value, last ?? RecordCopy(), RecordCopy));
-                var refused = policy.Apply(typeof(T), changed ?? ["$"]);
+                var recorded = last ?? JsonContracts.Try(RecordCopy);
+                var changed = recorded is null
+                    ? ["$"]
+                    : JsonContracts.Try(() => ChangedMembers.Find(value, recorded, RecordCopy));
+                var refused = policy.Apply(typeof(T), changed ?? []);
                 loss = refused is null ? null : $"{refused} {JsonCheck.Changed}";
             }
 

@@ -265,7 +265,7 @@ internal sealed class QueueConsumer<T>(KvorumClient client, QueueKeys keys, Queu
                     var value = codec.Decode(own.Item.Value, own.Item.Key, own.Item.CreateRevision);
                     return new TakenItem<T>(
                         client, writer, own, value, AttemptsMax,
-                        () => stop.IsCancellationRequested || Stopping.IsCancellationRequested || client.LeavesLocks);
+                        () => stop.IsCancellationRequested || Stopping.IsCancellationRequested || client.IsClosingLate);
                 }
                 catch (KvorumUnreadableValueException e)
                 {
