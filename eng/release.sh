@@ -25,6 +25,7 @@ number=${version%%-*}
 # The section of 1.2.0 has the heading "1.2.0-dev", "1.2.0" or "1.2".
 heading=$(grep -m 1 -E "^## ($number(-dev)?|${number%.0})( |$)" CHANGELOG.md) ||
   fail "CHANGELOG.md has no section for $number."
+[[ $version == *-dev* || $heading != *-dev* ]] || fail "remove '-dev' from the heading in CHANGELOG.md before you tag."
 architecture=$(dpkg --print-architecture)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
