@@ -8,8 +8,9 @@ namespace Kvorum.Client;
 public static class KvorumLeaderServices
 {
     /// <summary>
-    /// Runs a hosted service while this instance leads the election <c>leader-services/NAME</c>, through the client of
-    /// <c>AddKvorumClient</c>. Each term creates the service anew, in its own scope, and disposes it afterwards.
+    /// Runs a hosted service only while this instance is the leader of the election <c>leader-services/NAME</c>. The
+    /// election uses the client that <c>AddKvorumClient</c> registers. Each time the instance is elected, the service
+    /// is created in a new scope, and it is disposed when that term as leader ends.
     /// </summary>
     /// <remarks>
     /// <para>If the instance loses its connection to the cluster, the service is told to stop before another instance
@@ -36,8 +37,8 @@ public static class KvorumLeaderServices
 
     /// <inheritdoc cref="AddKvorumLeaderService{TService}"/>
     /// <param name="create">
-    /// Creates the service for one term. The service can use the <see cref="Leadership"/> for writes that are refused
-    /// once the term has ended.
+    /// Creates the service each time this instance becomes the leader. The service can use the <see cref="Leadership"/>
+    /// to make conditional writes, which the cluster refuses once that leadership has ended.
     /// </param>
     public static IServiceCollection AddKvorumLeaderService(
         this IServiceCollection services, string name, Func<IServiceProvider, Leadership, IHostedService> create,

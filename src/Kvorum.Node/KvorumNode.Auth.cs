@@ -4,8 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Exposes the state of authentication (users and roles). This part also delays commands that need a newer cluster
-/// version, because older builds could not decode them from the log.
+/// The part of the node that exposes the authentication state (users and roles). It also delays proposing a command
+/// until the cluster version supports that command, because members that run an older build could not decode it from
+/// the log.
 /// </summary>
 public sealed partial class KvorumNode
 {
@@ -55,8 +56,9 @@ public sealed partial class KvorumNode
     }
 
     /// <summary>
-    /// Whether a retried command may read its result rows again if its session did not cache them. A retry is not
-    /// executed again and so skips the usual permission check. The new read therefore needs a check of its own.
+    /// Whether the keys and values in a retried command's result may be read from the store again, when the client
+    /// session did not cache them. A retry is not executed again, so it skips the usual permission check. This method
+    /// therefore checks the sender's permissions.
     /// </summary>
     private bool MayRereadRows(Command command) =>
         command is not { Session: not null, Identity: { IsTrusted: false } sender } || !CommandCost.NeedsView(command)

@@ -1,8 +1,8 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Finalizing an upgrade. This part connects the <see cref="VersionFence"/>, which refuses peers whose build is too
-/// old, to the public API, the peer handshake and the replica.
+/// The part of the node that finalizes an upgrade. It calls the <see cref="VersionFence"/> on behalf of the public API,
+/// the peer handshake and the replica. That class refuses peers whose build is too old.
 /// </summary>
 public sealed partial class KvorumNode
 {
@@ -14,7 +14,7 @@ public sealed partial class KvorumNode
     {
         var start = _time.GetTimestamp();
         var version = _options.SupportedVersion;
-        await ConfirmAsync(timeout, cancel).ConfigureAwait(false); // The check needs the current membership.
+        await ConfirmAsync(timeout, cancel).ConfigureAwait(false); // Catch up, so that the membership is current.
         if (Status.ClusterVersion < version && BeginFinalizing() is { } obstacles)
         {
             throw new ClusterVersionException($"Cannot finalize cluster version {version}. {obstacles}");

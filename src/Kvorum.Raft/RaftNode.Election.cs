@@ -163,8 +163,8 @@ public sealed partial class RaftNode
     /// </summary>
     private void Campaign(string reason, bool isTransfer)
     {
-        // Expect the votes to take as long as the pre-votes did. The retry scheduled below waits twice that long, so
-        // that it does not abandon a campaign that is about to succeed.
+        // Measure how long the pre-vote took, as an estimate for the real vote. The election retry that is scheduled
+        // below waits at least twice that long, so that it does not abandon an election that is about to succeed.
         var preVoteTicks = (int)Math.Min(_now - _preVoteStartedAt, (ulong)_options.ElectionTicks);
         _term = _term.Next;
         _votedFor = _options.Node;
@@ -175,8 +175,9 @@ public sealed partial class RaftNode
         _effects.AddEvent(new CampaignStarted(_term, IsPreVote: false, reason));
         RetryFastElectionIn(2 * Math.Max(_options.HurriedElectionTicksMax, preVoteTicks));
 
-        // The requests are sent after the sync, because they describe the log. A candidate that lost its term and tail
-        // in a crash could otherwise campaign in the same term again and count votes granted to its longer log.
+        // The vote requests are sent only after the disk sync, because they describe this node's log. Otherwise a crash
+        // could lose the new term and the last entries. The node could then campaign in the same term again, and count
+        // votes that were granted for the longer log that it had before the crash.
         RequestVotes(_term, isPreVote: false, isTransfer);
     }
 
@@ -262,9 +263,9 @@ public sealed partial class RaftNode
             return _role == Role.Leader;
         }
 
-        // For a fast election, treat the leader as lost if this node's connection to it has broken too. A pre-vote
-        // request must also name that same leader as lost. A real vote request names no leader, so only this node's
-        // connection is checked.
+        // Allow a fast election, before the election timeout, if this node's own connection to the leader has broken. A
+        // pre-vote request must also report that same leader as lost. A real vote request has no such report, so only
+        // this node's connection is checked.
         var isLost = FindPeer(leader) is { IsLinkLost: true } && (!request.IsPreVote || request.LostLeader == leader);
         return !isLost && _electionElapsed - GraceTicksOf(_awaited) < _options.ElectionTicks;
     }
@@ -283,7 +284,8 @@ public sealed partial class RaftNode
 
         if (_fastElectionTicks > 0)
         {
-            // Another node is about to win, so postpone this node's fast election.
+            // This node is granting another node's pre-vote, so that node is likely to win. Postpone this node's own
+            // early election attempt.
             _fastElectionTicks = (2 * _options.HurriedElectionTicksMax) + _random.Between(1, _options.HurriedElectionTicksMax);
         }
 
@@ -291,10 +293,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether this node, itself a pre-candidate, rejects a rival's pre-vote. Without this tie-break, both would grant
-    /// each other's pre-vote and then split the vote. The more up-to-date log wins, then the larger id. Outside a fast
-    /// election the tie-break applies only in the first heartbeat interval of a pre-vote, so that a node whose own
-    /// messages are lost cannot block its rival forever.
+    /// Breaks the tie between two pre-candidates: returns true if this node should reject the other node's pre-vote
+    /// request. Otherwise each would grant the other's request, and they would split the real vote. The node with the
+    /// more up-to-date log wins, then the one with the larger id. Unless this is a fast election after a lost leader,
+    /// the rule applies only during the first heartbeat interval of this node's pre-vote, so that a node whose outgoing
+    /// messages are lost cannot block the other node forever.
     /// </summary>
     private bool WinsTieAgainst(RequestVote request) =>
         _role == Role.PreCandidate

@@ -11,7 +11,7 @@ public sealed partial class RaftNode
     {
         if (FindPeer(request.From) is not { IsReadingForRepair: false } peer)
         {
-            return; // The sender is not a member, or a disk read for it is already running. It will retry.
+            return; // The sender is not a member, or its last request is still being read from disk. It will retry.
         }
 
         var result = ResultOf(request.Before);

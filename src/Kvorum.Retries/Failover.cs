@@ -102,8 +102,9 @@ public sealed class Failover
         var position = _attempts % _endpoints;
         _attempts++;
 
-        // Divide the remaining time among this round's remaining endpoints, and keep one share for another round. The
-        // round's last endpoint may hang while another node has become the leader.
+        // Divide the remaining time among the endpoints not yet tried in this round, plus one share for another round.
+        // That extra share is needed if the last endpoint hangs while an endpoint that was tried earlier becomes the
+        // leader.
         var waiting = _endpoints - position + (_endpoints > 1 ? 1 : 0);
         var share = (_timeout - elapsed) / waiting;
         if (share < DistantAttempt)

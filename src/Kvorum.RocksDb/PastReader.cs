@@ -3,7 +3,10 @@ using Kvorum.Kv;
 
 namespace Kvorum.RocksDb;
 
-/// <summary>Reads a published state as of an earlier revision, by combining its newest rows and its history.</summary>
+/// <summary>
+/// Reads the store as it was at an earlier revision, by combining the current version of each key with the history
+/// table.
+/// </summary>
 internal readonly struct PastReader(PublishedRocksState published, long revision)
 {
     /// <summary>
@@ -13,7 +16,8 @@ internal readonly struct PastReader(PublishedRocksState published, long revision
     {
         using var history = OpenHistory(key);
 
-        // A tombstone stores -1 as its superseding revision, so it always fails this test.
+        // Each history row starts with the revision that replaced it. A tombstone stores -1 there, so it never counts
+        // as an existing key.
         var exists = history.SeekLast() && BinaryPrimitives.ReadInt64LittleEndian(history.Value) > revision;
         row = exists
             ? published.Reader.Read(key.ToArray(), LargeArray.Copy(history.Value[Rows.HistoryPrefixBytes..]))

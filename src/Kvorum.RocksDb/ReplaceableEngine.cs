@@ -10,11 +10,12 @@ namespace Kvorum.RocksDb;
 internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
 {
     /// <summary>
-    /// How long a switch to received files waits for open views to close. New views are blocked meanwhile.
+    /// How long to wait for open views to close before the database is replaced with files received from a peer. New
+    /// views are blocked during the wait.
     /// </summary>
     private static readonly TimeSpan ViewWaitMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Held for the duration of a switch to received files.</summary>
+    /// <summary>Held while the database is being replaced with files received from a peer.</summary>
     private readonly Lock _switching = new();
 
     private readonly Func<RocksEngine> _open;
@@ -24,8 +25,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     private int _isSwitching;
 
     /// <summary>
-    /// Whether to request a row snapshot instead of files, because the previous process died while receiving files and
-    /// they might crash it again.
+    /// Whether to request the next snapshot as key-value rows instead of as RocksDB files. Set if the previous process
+    /// died while receiving such files, because they might crash this process too.
     /// </summary>
     private volatile bool _needsRows;
 
@@ -75,8 +76,9 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
     {
         lock (_switching)
         {
-            // Require twice the data's size: once for the outgoing stream, and once for the checkpoint. Its hard links
-            // cost space if RocksDB compacts the files meanwhile, and it is a full copy where links are unsupported.
+            // Require free disk space of twice the data's size: once for the outgoing stream, and once for the RocksDB
+            // checkpoint. The checkpoint consists of hard links, which take up space if RocksDB compacts the original
+            // files meanwhile. On a file system without hard links, the checkpoint is a full copy.
             DemandRoomFor(2 * BytesUsed);
             _transfer.Send(_engine.Newest.Database, _format, begin);
         }
@@ -127,7 +129,8 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         }
         catch (ObjectDisposedException)
         {
-            // A switch may have closed the engine. If not, the retry below throws again.
+            // The engine may have been closed because its files are being replaced. Retry below, once that has
+            // finished. If the engine was really disposed, the retry throws again.
         }
 
         lock (_switching)
@@ -213,7 +216,7 @@ internal sealed class ReplaceableEngine : IDeltaEngine, IFileEngine
         var database = _engine.Newest.Database;
         _engine.Dispose();
 
-        // Wait for the close: a concurrent OpenView may still hold the last reference for a moment.
+        // Wait until the database has closed. A concurrent OpenView call may briefly hold the last reference to it.
         SpinWait.SpinUntil(() => database.IsClosed);
         _transfer.Switch.Commit();
         _transfer.Switch.Finish();

@@ -196,10 +196,10 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Durably gives up the node's right to vote and changes its incarnation (the directory's random id), after a
-    /// possible loss of durable data. Peers then treat the directory as replaced, so the leader demotes the node and
-    /// promotes it again once it has caught up. Both changes are one write, so that a membership with the old
-    /// incarnation cannot restore the right to vote.
+    /// Durably gives up the node's right to vote and changes its incarnation (the directory's random id). Call it when
+    /// durable data may have been lost. Peers then treat the directory as replaced, so the leader demotes the node, and
+    /// promotes it again once it has caught up. Both changes are saved in one write. Otherwise a membership that still
+    /// lists the old incarnation could restore the right to vote.
     /// </summary>
     /// <param name="newIncarnation">Never 0 and never used before.</param>
     public void GiveUpVote(ulong newIncarnation)
@@ -264,9 +264,10 @@ public sealed class DataDirectory : IDisposable
     public void ForgetDamage() => SaveWalState(_walState with { IsDamaged = false });
 
     /// <summary>
-    /// Replaces the corrupt log with the complete, durable one in <see cref="MendedWalPath"/>, and keeps the corrupt
-    /// one in <see cref="DamagedWalPath"/>. One durable flag commits the switch. After a later crash, the next startup
-    /// completes it (<see cref="FinishMending"/>).
+    /// Replaces the corrupt log with the repaired log in <see cref="MendedWalPath"/>, which must be complete and
+    /// durable. The corrupt log is kept in <see cref="DamagedWalPath"/>. Saving the <c>IsMended</c> flag is the commit
+    /// point: if the process crashes after that, the next startup finishes moving the files
+    /// (<see cref="FinishMending"/>).
     /// </summary>
     public void AdoptMendedLog()
     {
@@ -282,8 +283,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Completes a committed <see cref="AdoptMendedLog"/>, including one that a crash interrupted. Otherwise does
-    /// nothing.
+    /// Moves the repaired log's files into place if <see cref="AdoptMendedLog"/> has saved the <c>IsMended</c> flag;
+    /// otherwise does nothing. It also completes a move that a crash interrupted.
     /// </summary>
     public void FinishMending()
     {
@@ -292,14 +293,16 @@ public sealed class DataDirectory : IDisposable
             return;
         }
 
-        // Sync first, because an earlier process may have been killed after moving a segment but before syncing.
+        // Sync the directories first, because an earlier process may have been killed after it moved a log segment but
+        // before it synced the move.
         _disk.SyncDirectory(DamagedWalPath);
         _disk.SyncDirectory(WalPath);
         _disk.SyncDirectory(MendedWalPath);
 
-        // Repaired segments are moved in ascending order, each after the old segment with its number is set aside. So
-        // a segment in the log's directory is old if a repaired one with its number is still waiting to be moved, or
-        // if its number is higher than all that are waiting.
+        // After an interrupted move, the log's directory may hold both old and repaired segments. Repaired segments are
+        // moved in ascending order, and the old segment with the same number is moved away first. So a segment in the
+        // log's directory is old if a repaired segment with its number has yet to be moved, or if its number is higher
+        // than those of all repaired segments that have yet to be moved.
         var mended = _disk.List(MendedWalPath).Where(IsSegment).ToArray();
         foreach (var name in _disk.List(WalPath).Where(IsSegment))
         {
@@ -365,7 +368,8 @@ public sealed class DataDirectory : IDisposable
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // Ignore a full disk: the lock works without the note, and the node can still vote and serve reads.
+            // Ignore a full disk. The lock works even if the lock file does not name its owner, and the node can still
+            // vote and serve reads.
         }
     }
 
@@ -381,7 +385,8 @@ public sealed class DataDirectory : IDisposable
                 + Remedy);
         }
 
-        // Sync first, so that metadata files that a killed process left unsynced are durable before the identity is.
+        // Sync the directory first. A killed process may have left metadata files unsynced, and they must become
+        // durable before the identity file does.
         _disk.SyncDirectory(Path);
         var identity = new NodeIdentity(clusterId, node, newIncarnation, MayVote: true, Peers: []);
         WriteIdentity(identity, default);

@@ -4,21 +4,26 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Client;
 
 /// <summary>
-/// Decides what happens to a value in which a member would change in a serialization round trip: either a warning is
-/// logged, or the value is refused. Thread-safe.
+/// Handles a value that has a field or property which would not survive serialization and deserialization unchanged. It
+/// either logs a warning or refuses the value. Thread-safe.
 /// </summary>
 internal sealed class ChangedValuePolicy(ILogger logger, bool refuses)
 {
     /// <summary>
-    /// The members for which a warning was logged. The set is bounded by the number of members that the application
-    /// declares, because member paths contain no dictionary keys.
+    /// The fields and properties for which a warning has been logged. The set cannot grow beyond the number that the
+    /// application's types declare, because the paths that identify them contain no dictionary keys.
     /// </summary>
     private readonly ConcurrentDictionary<(Type Type, string Member), bool> _logged = new();
 
-    /// <summary>Whether values need to be compared at all: false if changes are neither refused nor logged.</summary>
+    /// <summary>
+    /// Whether values need to be checked for changes in a serialization round trip. False if such a change would be
+    /// neither refused nor logged.
+    /// </summary>
     public bool IsEnabled => refuses || logger.IsEnabled(LogLevel.Warning);
 
-    /// <returns>The path of a member for which the value is refused; null to store it.</returns>
+    /// <returns>
+    /// If the value must be refused, the path of the first field or property that would change; otherwise null.
+    /// </returns>
     public string? Apply(Type type, string[] changedPaths)
     {
         if (refuses)

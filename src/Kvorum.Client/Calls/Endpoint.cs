@@ -354,7 +354,8 @@ internal sealed class Endpoint : IDisposable
 
         detail = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Reason) ?? detail;
 
-        // A node marks retryable failures with the effect header. A proxy does not, so check the status code too.
+        // A Kvorum node marks a retryable failure with the KvorumMetadata.Effect header. A proxy does not send that
+        // header, so check the status code too.
         var effect = MessageReader<TResponse>.HeaderOf(response, KvorumMetadata.Effect)
             ?? (IsRefusedBeforeProposal(detail) ? KvorumMetadata.NoEffect : null);
         return effect is not null
@@ -366,7 +367,8 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>
-    /// Whether etcd, which sends no effect header, returns this error only before it proposes a request.
+    /// Whether this is an error that etcd returns only before proposing a request, so that the request had no effect.
+    /// Unlike Kvorum, etcd sends no header that says so.
     /// </summary>
     private static bool IsRefusedBeforeProposal(string detail) =>
         detail is "etcdserver: no leader" or "etcdserver: rpc not supported for learner";

@@ -7,7 +7,7 @@ namespace Kvorum.Client;
 /// </summary>
 internal readonly record struct SessionStamp(string Session, ulong Sequence)
 {
-    /// <summary>Returns the first stamp of a new session.</summary>
+    /// <summary>Returns a new random session id with sequence number 1.</summary>
     public static SessionStamp New() => new(Guid.NewGuid().ToString("N"), 1);
 
     public SessionStamp Next() => this with { Sequence = Sequence + 1 };

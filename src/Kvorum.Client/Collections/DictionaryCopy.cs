@@ -19,7 +19,10 @@ internal sealed class DictionaryCopy<TValue>
     /// <summary>The pause after a failed reload.</summary>
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>If the watch does not deliver a known change within this time, it moves to another node.</summary>
+    /// <summary>
+    /// The initial timeout for the watch to deliver a change that is known to exist. After it, the watch is restarted,
+    /// usually on another node.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
 
     /// <summary>How long to wait for an expected event before requesting a progress notification.</summary>
@@ -145,10 +148,12 @@ internal sealed class DictionaryCopy<TValue>
     /// long, it is restarted, usually on another node.
     /// </summary>
     /// <param name="hasEvent">
-    /// Whether the revision changed the dictionary, so that the watch delivers it without a progress request.
+    /// True if the revision changed this dictionary. The watch then delivers an event for it, so no progress
+    /// notification needs to be requested.
     /// </param>
     /// <param name="limit">
-    /// How long to wait without receiving data. If reloads or transfers are failing, it limits the total wait instead.
+    /// The longest time to wait while no data arrives. If a reload has failed, or a large change keeps being
+    /// interrupted, this is the limit for the whole wait instead.
     /// </param>
     /// <returns>False if the copy did not reach the revision in time, or has stopped updating.</returns>
     public async Task<bool> ReachAsync(long revision, bool hasEvent, TimeSpan limit, CancellationToken cancel)
@@ -327,7 +332,8 @@ internal sealed class DictionaryCopy<TValue>
     {
         if (batch.Changes.Count == 0 && _isReceiving)
         {
-            // A progress notification in the middle of a large change means that the stream broke and was reopened.
+            // A progress notification has arrived while a large change was only partly received. This means that the
+            // watch stream broke and was reopened.
             _isReceiving = false;
             Interlocked.Increment(ref _brokenTransfers);
         }
@@ -381,7 +387,9 @@ internal sealed class DictionaryCopy<TValue>
         }
     }
 
-    /// <summary>One watch, until it fails permanently or is abandoned.</summary>
+    /// <summary>
+    /// One watch on the dictionary's keys. It is used until it fails permanently or <c>Leave</c> cancels it.
+    /// </summary>
     private sealed class Connection : IDisposable
     {
         private readonly CancellationTokenSource _left;

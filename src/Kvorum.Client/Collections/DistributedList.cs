@@ -166,8 +166,8 @@ public sealed class DistributedList<T>
             }
             catch (KvorumCompactedException e) when (mayResume && !e.IsClusterReplaced)
             {
-                // Read the remaining keys at a newer revision. Items are immutable, so only removed ones can be
-                // missing.
+                // Continue with the remaining keys at a newer revision. Items never change, so the only difference is
+                // that items removed in the meantime are missing.
             }
         }
 

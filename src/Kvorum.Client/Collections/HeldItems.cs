@@ -1,9 +1,9 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Finds the <see cref="ItemState.Held"/> items whose consumer's lease has expired. Such an item has its lease's id in
-/// its key but is not attached to the lease, so the expiry produces no watch event and the lease must be polled.
-/// Thread-safe.
+/// Finds the queue items in state <see cref="ItemState.Held"/> whose consumer's lease has expired. The key of such an
+/// item contains the lease id, but is not attached to the lease. The expiry therefore produces no watch event, and this
+/// class polls the lease instead. Thread-safe.
 /// </summary>
 internal sealed class HeldItems(KvorumClient client)
 {

@@ -29,8 +29,9 @@ public readonly record struct RefreshPolicy
     internal TimeSpan Interval { get; }
 
     /// <summary>
-    /// Updates the copy before a read if it is older than <paramref name="interval"/> or lacks one of the dictionary's
-    /// own writes. There is no traffic in between, which suits data that changes often and is rarely read.
+    /// Updates the copy before a read if the copy is older than <paramref name="interval"/>, or does not yet include a
+    /// write made through this dictionary object. There is no network traffic between updates, which suits data that
+    /// changes often and is rarely read.
     /// </summary>
     public static RefreshPolicy AtMostEvery(TimeSpan interval)
     {

@@ -40,7 +40,7 @@ internal sealed class BackupOutput(Stream output) : Stream
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The file is new or read-only, so it is saved as a regular file.
+            // The path does not exist yet or is read-only. Return null, so that the caller treats it as a regular file.
         }
 
         return null;

@@ -101,7 +101,8 @@ internal static class DeadLettersCommand
     private static Argument<string> Name() => new("NAME") { Description = "The queue, as 'kvorum queues' shows it." };
 
     /// <summary>
-    /// Warns if the queue has no items. This is not an error, because a drained queue looks like an unknown one.
+    /// Prints a warning if the queue has no items. It is only a warning, because an empty queue cannot be distinguished
+    /// from a queue that does not exist.
     /// </summary>
     private static async Task WarnIfUnknownAsync(KvorumClient cluster, string name, CancellationToken cancel)
     {

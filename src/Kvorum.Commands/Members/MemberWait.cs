@@ -59,9 +59,9 @@ internal sealed class MemberWait(MemberCalls calls, TimeSpan limit)
     };
 
     /// <summary>
-    /// Describes the unfinished step of a promotion; null if it is complete. A node is listed as a voter as soon as the
-    /// change begins. It can be relied on only when the change is committed and also stored in its own log, which can
-    /// happen after the commit.
+    /// Describes what a promotion is still waiting for; null if the promotion is complete. The member list shows the
+    /// node as a voter as soon as the change begins. But the promotion is complete only when the change is committed
+    /// and the promoted node has stored it in its own log, which can happen after the commit.
     /// </summary>
     private async Task<string?> PendingStepAsync(MembersReport report, MemberReport voter, CancellationToken cancel)
     {

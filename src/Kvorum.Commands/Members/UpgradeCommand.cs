@@ -30,8 +30,8 @@ internal static class UpgradeCommand
         });
 
     /// <summary>
-    /// Sends an upgrade request. A node of cluster version 1 lacks the route, so a 404 is retried on an upgraded
-    /// member.
+    /// Sends an upgrade request. A node that supports only cluster version 1 responds with 404, in which case the
+    /// request is sent again to a member with a newer build.
     /// </summary>
     private static async Task<RestResponse> SendAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)

@@ -59,7 +59,7 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
     public string Variable => $"ETCD_{Name.Replace('-', '_').ToUpperInvariant()}";
 
     /// <summary>Adds a warning or an error for a flag that Kvorum does not honor.</summary>
-    /// <param name="isIdle">Whether etcd would ignore the flag too, in which case it only causes a warning.</param>
+    /// <param name="isIdle">True if etcd would also ignore the flag. It then causes a warning, not an error.</param>
     public void ReportUnsupported(
         GivenSetting value, bool isIdle, ICollection<string> warnings, ICollection<string> errors)
     {
@@ -73,7 +73,8 @@ internal sealed record EtcdFlag(string Name, string Key, bool HasValue, EtcdFlag
         }
         catch (FormatException) when (value.IsFromEtcdFile && Row.Treatment is Treatment.Ignored)
         {
-            // Tolerate an invalid value of an ignored flag in etcd's file. It only gets the warning below.
+            // The flag is in etcd's configuration file and Kvorum ignores it, so an invalid value is not an error. The
+            // code below adds a warning.
         }
         catch (FormatException e)
         {

@@ -8,10 +8,12 @@ namespace Kvorum.Commands.Serve;
 internal static class OtherNodes
 {
     /// <param name="above">
-    /// The flags and variables. Except for addresses, they are assumed to apply to the other nodes too.
+    /// The settings from command-line flags and environment variables. Except for addresses, they are assumed to apply
+    /// to the other nodes too.
     /// </param>
     /// <param name="inFile">
-    /// The file's settings for the selected node. Its problems are reported elsewhere, so they are left out here.
+    /// The file's settings for this machine's node. Problems that this node has too are omitted from the result,
+    /// because they are reported elsewhere.
     /// </param>
     public static IEnumerable<string> Problems(
         SettingsFile file, IReadOnlyDictionary<string, GivenSetting> above,
@@ -35,7 +37,8 @@ internal static class OtherNodes
             given.DistinctBy(pair => pair.Key).Where(pair => !IsPath(pair.Key)).ToDictionary(), errors);
         if (errors.Count == 0)
         {
-            // Skip the check against the initial cluster, which depends on the node's data directory.
+            // Clear InitialCluster so that the settings are not validated against it. That validation depends on the
+            // other node's data directory.
             (settings with { Server = settings.Server with { InitialCluster = [] } }).Complete(errors);
         }
 

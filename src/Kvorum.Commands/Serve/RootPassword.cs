@@ -38,7 +38,8 @@ internal static class RootPassword
             }
             catch (KvorumRefusedException e)
             {
-                // Log only the second refusal, because the first may be a race with another member.
+                // Log once, at the second refusal. The first refusal may only mean that another member is enabling
+                // authentication at the same time.
                 refusals++;
                 if (refusals == 2)
                 {

@@ -135,8 +135,8 @@ internal static class ServeRun
     }
 
     /// <returns>
-    /// The message to show once the running node is removed from the cluster. Null if the node's data was already
-    /// obsolete at startup.
+    /// A task that completes when the node is removed from the cluster, with the message to show. Its result is null if
+    /// the node's data was already obsolete at startup.
     /// </returns>
     private static async Task<string?> RemovalOfAsync(KvorumServer server, CancellationToken cancel) =>
         await server.IsObsoleteAsync(cancel).ConfigureAwait(false) ? null : await server.Removed.ConfigureAwait(false);

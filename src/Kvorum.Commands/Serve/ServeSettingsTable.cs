@@ -21,7 +21,10 @@ internal sealed record Setting(
     /// <summary>Whether the flag may be given without a value, which means true.</summary>
     public bool IsSwitch { get; init; }
 
-    /// <summary>Whether surrounding quotes and white space are kept, because stored data may depend on them.</summary>
+    /// <summary>
+    /// Whether quotes and white space around the value are kept instead of trimmed. They are kept where existing data
+    /// may depend on the exact text, such as the data directory's path.
+    /// </summary>
     public bool IsVerbatim { get; init; }
 
     public string Flag => $"--{Name}";

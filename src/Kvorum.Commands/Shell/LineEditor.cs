@@ -230,7 +230,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
         Cursor = start;
         if (Text.Length == 0)
         {
-            _tooLongEntry = -1; // Clear the too-long state, because the user has emptied the line.
+            _tooLongEntry = -1; // The line is empty again, so reset IsTooLong.
         }
     }
 
@@ -248,7 +248,7 @@ internal sealed class LineEditor(IReadOnlyList<string> history)
 
         if (_tooLongEntry != history.Count)
         {
-            // Clear a history entry's too-long state, because moving to another entry discards its edits.
+            // Moving away from a history entry discards the edits to it, so forget that they made it too long.
             _tooLongEntry = -1;
         }
 

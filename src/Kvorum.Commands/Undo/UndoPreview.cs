@@ -43,7 +43,9 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         (await cluster.ListAsync(KeyRange.Of(range.From), new() { IsKeysOnly = true }, cancel).ConfigureAwait(false))
         .Revision;
 
-    /// <param name="present">The current keys. They are read twice if items of a list or queue must move.</param>
+    /// <param name="present">
+    /// The current keys. They are enumerated a second time if the undo has to reorder items of a list or queue.
+    /// </param>
     public async Task CompareAsync(IAsyncEnumerable<KeyValue> present, Action<UndoChange> add)
     {
         var order = new ItemOrder();
@@ -62,8 +64,9 @@ internal sealed class UndoPreview(PastKeys past, long previewed)
         {
             if (pair is ({ } then, { } now) && order.IsDisplaced(then, now))
             {
-                // etcd's queue orders by modification revision, so another put is enough to reorder its item. If the
-                // undo also reverts the value, that put's revision check would fail, so delete and recreate it.
+                // Reorder the item by deleting and recreating it. An item of an etcd queue needs only another put,
+                // because that queue is ordered by modification revision. But if the undo also reverts the item's
+                // value, the revision check of that extra put would fail, so the item is deleted and recreated too.
                 var isMove = !ItemOrder.IsOfEtcd(then.Key) || then.Value != now.Value;
                 var change = new UndoChange(then.Key, then.Value, 0, isMove ? now.CreateRevision : now.ModRevision);
                 Add(change with { Rank = ItemOrder.ListPositionOf(then).Revision, IsMove = isMove }, then, add);

@@ -78,9 +78,9 @@ internal sealed class LocalNode : IDisposable
         && LogTail.Any(line => line.Contains(MembershipMonitor.RemovedText, StringComparison.Ordinal));
 
     /// <summary>
-    /// Creates a cluster's nodes without starting them. These are the initial members, and any nodes that joined later
-    /// and have data in this directory, unless another program uses their port.
-    /// Node i has client port PORT+10·(i−1); its peer port is one higher.
+    /// Creates a cluster's nodes without starting them. The result contains the initial members. It also contains each
+    /// node that joined later and has data in this directory, unless another program is using that node's port. Node i
+    /// has client port PORT+10·(i−1); its peer port is one higher.
     /// </summary>
     public static IReadOnlyList<LocalNode> Plan(UpSettings settings, ClusterFile cluster, LocalAccess access)
     {
@@ -93,8 +93,9 @@ internal sealed class LocalNode : IDisposable
                 node.DetectForeign() || i < cluster.Nodes || PortOwner.DescribeIfBusy(node.ClientUrl) is null)
             .ToArray();
 
-        // Leave other nodes that joined later out of --initial-cluster. The cluster id is derived from that list, and
-        // an initial member that lost its data directory must derive the same id again.
+        // Each node's --initial-cluster lists only the initial members and that node itself, not the other nodes that
+        // joined later. The cluster id is derived from this list, and an initial member that has lost its data
+        // directory must derive the same id again.
         var first = nodes[..cluster.Nodes];
         var engine = settings.Engine ?? EngineOf(nodes);
         foreach (var node in nodes)
@@ -154,7 +155,10 @@ internal sealed class LocalNode : IDisposable
     public static string LineOf(IEnumerable<string> command) =>
         (OperatingSystem.IsWindows() ? "& " : "") + string.Join(' ', command.Select(Quoted));
 
-    /// <summary>Returns the command line that adds a node with the next name and ports.</summary>
+    /// <summary>
+    /// Returns the command line that starts one more node and joins it to the cluster. The new node's name and ports
+    /// follow this node's, such as n4 after n3.
+    /// </summary>
     public string JoinLine(string memberUrl, LocalAccess access, bool isLab)
     {
         var name = $"n{int.Parse(Name.AsSpan(1), CultureInfo.InvariantCulture) + 1}";
@@ -163,7 +167,8 @@ internal sealed class LocalNode : IDisposable
     }
 
     /// <summary>
-    /// Updates and returns <see cref="IsForeign"/>. Call it only while the child process is not running.
+    /// Checks whether a process that this program did not start is running this node, and stores the result in
+    /// <see cref="IsForeign"/>. Call it only while the child process is not running.
     /// </summary>
     public bool DetectForeign() => IsForeign = IsServed;
 

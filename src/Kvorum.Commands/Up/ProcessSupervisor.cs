@@ -101,7 +101,8 @@ internal sealed class ProcessSupervisor
             return;
         }
 
-        // Ignore a start or resume that has already happened. Every node sends one when a timed fault expires.
+        // Ignore a request to start a running node or to resume a node that is not paused. Such duplicates are normal,
+        // because every node sends the request when a timed fault expires.
         var isDone = request.Action switch
         {
             SupervisorAction.Start => node.IsRunning,
@@ -171,8 +172,9 @@ internal sealed class ProcessSupervisor
     }
 
     /// <summary>
-    /// Handles a request to add a node whose name is still running. If that process soon exits because it was removed
-    /// from the cluster, the request is queued again. Otherwise it is dropped as a duplicate.
+    /// Handles a request to add a node while a process with the same node name is still running. If that process exits
+    /// soon because it was removed from the cluster, the request is queued again. Otherwise the request is dropped as a
+    /// duplicate.
     /// </summary>
     private async Task RepeatIfRemovedAsync(LocalNode node, SupervisorRequest request)
     {

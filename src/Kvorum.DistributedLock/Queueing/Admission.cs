@@ -45,7 +45,8 @@ internal sealed record Admission
     public string Prefix { get; }
 
     /// <summary>
-    /// The maximum number of holders. An acquisition succeeds when fewer conflicting ones than this are ahead of it.
+    /// The maximum number of concurrent holders. A request is granted when fewer than this many conflicting requests
+    /// are ahead of it in the queue.
     /// </summary>
     public int HoldersMax { get; init; } = 1;
 
@@ -119,7 +120,8 @@ internal sealed record Admission
         var graceMs = GraceMs;
         try
         {
-            // A timeout of zero asks for one attempt, which only the client's timeout limits.
+            // A timeout of zero means "try once". Wait for that attempt without a limit here, because the Kvorum
+            // client's own timeout already applies to it.
             if (!await WaitAsync(admitted, timeoutMs == 0 ? Timeout.Infinite : timeoutMs, isBlocking, cancel)
                 .ConfigureAwait(false))
             {

@@ -10,8 +10,8 @@ internal static class CalmExperiments
     private static readonly TimeSpan SpreadMax = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The maximum number of attempts at measuring how much the indexes grow. A measurement is repeated after an
-    /// election, because a new leader appends an entry of its own.
+    /// The maximum number of attempts at measuring how far an action advances the nodes' Raft log indexes. The
+    /// measurement is repeated after an election, because a new leader appends an entry of its own.
     /// </summary>
     private const int TriesMax = 3;
 
@@ -143,7 +143,8 @@ internal static class CalmExperiments
     }
 
     /// <summary>
-    /// Runs an action, and expects it to raise every index on every node by the given number of entries.
+    /// Runs an action, and checks that it advances each of the Raft log indexes that every node reports by the given
+    /// number of entries.
     /// </summary>
     private static async Task ExpectRiseAsync(Trial trial, ulong entries, string what, Func<Task<WriteResponse>> act)
     {

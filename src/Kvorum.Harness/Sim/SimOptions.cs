@@ -33,13 +33,17 @@ internal sealed class SimOptions
         DefaultValueFactory = _ => ".",
     };
 
-    /// <summary>Adds all options, for commands that write files about failures.</summary>
+    /// <summary>
+    /// Adds all options to a command, including --out, the directory for the files of a failing seed.
+    /// </summary>
     public void AddTo(Command command) => Add(command, [_seed, _seeds, _minutes, _workers, _output, _directory]);
 
-    /// <summary>Adds all options except the output directory, for the search for seeded bugs.</summary>
+    /// <summary>
+    /// Adds all options except --out. Used by the command that searches for deliberately injected bugs.
+    /// </summary>
     public void AddHuntTo(Command command) => Add(command, [_seed, _seeds, _minutes, _workers, _output]);
 
-    /// <summary>Adds the options for a comparison, which has no time limit or output directory.</summary>
+    /// <summary>Adds all options except --minutes and --out. Used by 'kvorum verify determinism'.</summary>
     public void AddSeedsTo(Command command) => Add(command, [_seed, _seeds, _workers, _output]);
 
     /// <summary>Adds only --seed and --output.</summary>
@@ -60,8 +64,8 @@ internal sealed class SimOptions
     {
         if (parsed.GetValue(_seed) is not { } text)
         {
-            // Use a multiple of 1,000 that is short enough to read out, so that this sweep's consecutive seeds are
-            // unlikely to overlap with those of an earlier sweep.
+            // A run uses consecutive seeds, starting at this one. Pick a random multiple of 1,000, so that they are
+            // unlikely to overlap with the seeds of an earlier run, and keep it short enough to read aloud.
             return (ulong)RandomNumberGenerator.GetInt32(int.MaxValue) * 1_000;
         }
 

@@ -9,11 +9,15 @@ internal sealed class KeySet
     private readonly ReadOnlyMemory<byte> _prefix;
 
     /// <summary>
-    /// The eight bytes after the prefix in each start key, so that most searches compare only integers.
+    /// For each interval, the eight bytes of its start key that follow <c>_prefix</c>, as an integer. With these, most
+    /// searches compare only integers instead of keys.
     /// </summary>
     private readonly ulong[] _heads;
 
-    /// <summary>The eight bytes after the prefix in each end key; 0 if that key lacks the prefix.</summary>
+    /// <summary>
+    /// For each interval, the eight bytes of its end key that follow <c>_prefix</c>, as an integer; 0 if the end key
+    /// does not start with <c>_prefix</c>.
+    /// </summary>
     private readonly ulong[] _endHeads;
 
     private KeySet(IEnumerable<Interval> intervals)
@@ -43,8 +47,8 @@ internal sealed class KeySet
     private static ReadOnlySpan<byte> LeastKey => [0];
 
     /// <summary>
-    /// Builds the set of keys for which the permissions grant the access. Permissions from an etcd snapshot may have an
-    /// empty start (no lower bound) or an empty range.
+    /// Builds the set of keys on which the permissions grant the given access. A permission imported from an etcd
+    /// snapshot may have an empty start key, which means no lower bound, or a range that contains no keys.
     /// </summary>
     public static KeySet Of(IEnumerable<KeyPermission> permissions, KeyAccess access) => new(
         permissions.Where(permission => permission.Access.HasFlag(access))
@@ -71,8 +75,8 @@ internal sealed class KeySet
         && (end is [0] ? interval.End is null : end.IsEmpty || interval.Reaches(end));
 
     /// <summary>
-    /// Whether the set has all of the keys. It takes one step per interval rather than per key; otherwise attaching
-    /// many keys to a lease would take quadratic time.
+    /// Whether the set contains all of the given keys. The check does one lookup per interval rather than one per key.
+    /// Otherwise, attaching many keys to a lease would take quadratic time.
     /// </summary>
     public bool Covers(SortedSet<byte[]> keys)
     {

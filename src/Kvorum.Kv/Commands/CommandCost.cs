@@ -54,7 +54,8 @@ public struct CommandCost
     public readonly bool ResponseFits(long memoryBytes) => IsWithinLimits && ResponseBytes <= memoryBytes;
 
     /// <summary>
-    /// The size of the existing value that a write stores again, for an append or a put that keeps the value.
+    /// Returns the size of a key's existing value if the write has to store that value again, as an append or a
+    /// value-preserving put does.
     /// </summary>
     private static int StoredBytes(ReadOnlyMemory<byte> key, IEngineView? view, bool isAppend = false) =>
         view is not null && view.TryGet(key.Span, view.Revision, out var row) && !(isAppend && row.IsDelta)
@@ -114,7 +115,8 @@ public struct CommandCost
             Read(operation.Range, view);
         }
 
-        // If only the other branch has puts, still charge for them: the compares may differ when the entry is applied.
+        // If only the branch that was not chosen has puts, count the transaction's size as growth anyway. The compares
+        // may choose that branch by the time the transaction is applied.
         GrowthBytes += GrowthBytes == 0 && txn.HasPuts ? txn.BodySize : 0;
     }
 
@@ -143,8 +145,8 @@ public struct CommandCost
                 query.Scan(view, revision, ref counter);
             }
 
-            // The rows that a sorted range returns are unknown without sorting, so assume that each is as big as the
-            // largest.
+            // Which rows a sorted, limited range returns is unknown without sorting them. Assume that each returned row
+            // is as big as the largest row in the range.
             _rows += Math.Min(counter.Rows, limit);
             _rowBytes += Math.Min(counter.Bytes, limit * counter.LargestBytes);
         }

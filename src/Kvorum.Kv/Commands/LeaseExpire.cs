@@ -5,8 +5,10 @@ namespace Kvorum.Kv;
 /// the meantime. It also does nothing if its log entry's term is not <paramref name="Term"/>, because a new leader
 /// measures expiry by its own clock (etcd #15247).
 /// </summary>
-/// <param name="RenewedAt">The log index of the grant or renewal from which the time was measured.</param>
-/// <param name="Term">The term in which it was proposed.</param>
+/// <param name="RenewedAt">
+/// The log index of the grant or renewal from which the leader measured the lease's TTL.
+/// </param>
+/// <param name="Term">The term in which the leader proposed this command.</param>
 public sealed record LeaseExpire(long Id, ulong RenewedAt, ulong Term) : Command
 {
     internal const CommandFlags FlagsAllowed = CommandFlags.None;

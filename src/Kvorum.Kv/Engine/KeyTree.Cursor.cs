@@ -5,9 +5,9 @@ namespace Kvorum.Kv;
 internal sealed partial class KeyTree
 {
     /// <summary>
-    /// Iterates over keys in order, on any thread, while the tree changes. It copies one leaf at a time and searches
-    /// for the next from the root, so a slow reader does not delay the reuse of tree nodes. The reader's open view
-    /// keeps the rows and separator keys alive.
+    /// Iterates over the keys in order. It can be used on any thread while the tree changes. It copies one leaf at a
+    /// time, and finds the next leaf by searching from the root, so a slow reader does not delay the reuse of tree
+    /// nodes. The caller must hold an open view, which prevents the rows and separator keys from being freed.
     /// </summary>
     public ref struct Cursor
     {
@@ -29,7 +29,7 @@ internal sealed partial class KeyTree
             CopyLeaf(start);
         }
 
-        /// <summary>The newest row of the current key.</summary>
+        /// <summary>The address of the row that stores the current key's latest version.</summary>
         public readonly ulong Row => _rows[_index];
 
         public bool MoveNext()

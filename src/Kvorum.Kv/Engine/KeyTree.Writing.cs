@@ -19,12 +19,13 @@ internal sealed partial class KeyTree
     private bool _isLocated;
 
     /// <summary>
-    /// The reclamation epoch in which the tree releases its separator keys; 0 until views can see the tree.
+    /// The current epoch for epoch-based memory reclamation, with which released separator keys are tagged. It is 0
+    /// until the tree becomes visible to readers.
     /// </summary>
     public long Epoch { get; set; }
 
     /// <summary>Finds a key, and remembers its position for a following replace, insert or remove.</summary>
-    /// <returns>The newest row of the key, 0 when the tree does not hold it.</returns>
+    /// <returns>The address of the row that stores the key's latest version; 0 if the key is not in the tree.</returns>
     public ulong Locate(ReadOnlySpan<byte> key)
     {
         _arena.Nodes.Reclaim();
@@ -45,14 +46,18 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>Sets the newest row of the key that <see cref="Locate"/> found.</summary>
+    /// <summary>
+    /// Points the key that <see cref="Locate"/> found to a new row, which stores the key's latest version.
+    /// </summary>
     public void ReplaceLocated(ulong row)
     {
         Invariant.Holds(_isLocated, "Only a key in the tree has its row replaced.");
         Volatile.Write(ref _arena.Node(_pathNodes[_depth])[RowsAt + _pathIndexes[_depth]], row);
     }
 
-    /// <summary>Inserts the key that <see cref="Locate"/> did not find, at the located position.</summary>
+    /// <summary>
+    /// Inserts a new key at the position where the preceding <see cref="Locate"/> call looked for it.
+    /// </summary>
     public void InsertLocated(ulong row)
     {
         Invariant.Holds(!_isLocated, "Only a key not in the tree is inserted.");
@@ -131,7 +136,9 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>Moves all nodes out of released chunks.</summary>
+    /// <summary>
+    /// Copies every node that lies in a memory chunk being released to a new address, and updates the link to it.
+    /// </summary>
     public void MoveNodes(Func<ulong, bool> isReleased) => MoveNodes(ref _root, isReleased);
 
     private void MoveNodes(ref ulong link, Func<ulong, bool> isReleased)
@@ -181,7 +188,10 @@ internal sealed partial class KeyTree
         return address;
     }
 
-    /// <summary>The separator that is the lower bound of the path's node at this level; 0 if there is none.</summary>
+    /// <summary>
+    /// Returns the separator key that is the lower bound of the node at this level of the current search path; 0 if the
+    /// node has no lower bound.
+    /// </summary>
     private ulong LowFence(int level)
     {
         for (var above = level - 1; above >= 0; above--)
@@ -195,7 +205,10 @@ internal sealed partial class KeyTree
         return 0;
     }
 
-    /// <summary>The separator that is the upper bound of the path's node at this level; 0 if there is none.</summary>
+    /// <summary>
+    /// Returns the separator key that is the upper bound of the node at this level of the current search path; 0 if the
+    /// node has no upper bound.
+    /// </summary>
     private ulong HighFence(int level)
     {
         for (var above = level - 1; above >= 0; above--)
@@ -245,7 +258,9 @@ internal sealed partial class KeyTree
         return address;
     }
 
-    /// <summary>Replaces the path's node at this level with a fully built node, in one atomic write.</summary>
+    /// <summary>
+    /// Replaces the node at this level of the current search path with a fully built node, in one atomic write.
+    /// </summary>
     private void ReplaceNode(int level, ulong address)
     {
         if (level == 0)
@@ -319,7 +334,9 @@ internal sealed partial class KeyTree
         return count;
     }
 
-    /// <summary>Merges the path's leaf, whose rows are in the scratch array, with a sibling.</summary>
+    /// <summary>
+    /// Tries to merge the leaf of the current search path with a sibling. The leaf's rows must be in <c>_items</c>.
+    /// </summary>
     private bool TryMergeLeaf(int count)
     {
         if (!TryChooseNeighbour(_depth, count, LeafMax, out var neighbour, out var isRight))
@@ -367,7 +384,10 @@ internal sealed partial class KeyTree
         return neighbour != 0 && count + CountOf(_arena.Node(neighbour)[0]) <= countMax * 3 / 4;
     }
 
-    /// <summary>The bounding separators of the path's node after a merge with its sibling.</summary>
+    /// <summary>
+    /// Returns the lower and upper separator keys that the node at this level of the current search path will have
+    /// after it is merged with its sibling.
+    /// </summary>
     private (ulong Low, ulong High) FencesWith(int level, bool isRight)
     {
         var index = _pathIndexes[level - 1];
@@ -380,7 +400,8 @@ internal sealed partial class KeyTree
     }
 
     /// <summary>
-    /// Replaces the path's node and its sibling with the merged node, and tries to merge underfull ancestors.
+    /// Replaces the node at this level of the current search path, and its sibling, with the merged node. Then tries to
+    /// merge any ancestors that have become underfull.
     /// </summary>
     private void ReplaceByOne(int level, ulong joined, ulong neighbour, bool isRight)
     {

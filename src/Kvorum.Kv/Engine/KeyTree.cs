@@ -4,16 +4,17 @@ using System.Numerics;
 namespace Kvorum.Kv;
 
 /// <summary>
-/// A B+tree that maps a key to the address of its newest row. Readers need neither locks nor retries, because a
-/// reachable node changes only by single aligned words: a child, a row, or the count after an append to a leaf. Any
-/// other change copies the node and links the copy into its parent with one write. The old node stays intact until all
-/// searches that could have seen it have finished.
+/// A B+tree that maps each key to the address of the row that stores its latest version. Readers need neither locks nor
+/// retries. A node that readers can reach is modified only by atomic writes of one word: a child pointer, a row
+/// address, or a leaf's count after an append. For any other change, the writer copies the node and links the copy into
+/// its parent with one write. The old node stays intact until all searches that could have seen it have finished.
 /// </summary>
 /// <remarks>
-/// All keys between a node's two fences (its bounding separators) share a prefix. For each key, the node stores a head:
-/// the eight bytes after that prefix, as an integer. A search therefore reads only the node until its last step, and
-/// skips the prefix. After a header word, a leaf has heads and rows, and an inner node has heads, separators and
-/// children. Separator i precedes child i; index 0 has no separator.
+/// The separator keys that bound a node are called its fences. All keys between them share a prefix. For each key, the
+/// node stores the eight bytes after that prefix as an integer, called the key's head. A search compares heads, so it
+/// skips the prefix and reads full keys only as its last step. Each node starts with a header word. In a leaf, heads
+/// and row addresses follow; in an inner node, heads, separators and children. Separator i precedes child i; index 0
+/// has no separator.
 /// </remarks>
 internal sealed partial class KeyTree
 {
@@ -41,7 +42,9 @@ internal sealed partial class KeyTree
         arena.Node(_root)[0] = HeaderOf(0, 0, isLeaf: true);
     }
 
-    /// <summary>The newest row of a key, 0 when the tree does not hold the key. Thread-safe.</summary>
+    /// <summary>
+    /// Returns the address of the row that stores a key's latest version; 0 if the key is not in the tree. Thread-safe.
+    /// </summary>
     public ulong Find(ReadOnlySpan<byte> key)
     {
         using var search = _arena.Nodes.BeginSearch();
@@ -60,7 +63,10 @@ internal sealed partial class KeyTree
         }
     }
 
-    /// <summary>The newest row of the last key before the end of a range, 0 when there is none. Thread-safe.</summary>
+    /// <summary>
+    /// Finds the last key before the end of a range, and returns the address of the row that stores its latest version;
+    /// 0 if there is no such key. Thread-safe.
+    /// </summary>
     public ulong FindBeforeEnd(in KeyRange range)
     {
         using var search = _arena.Nodes.BeginSearch();
@@ -98,7 +104,8 @@ internal sealed partial class KeyTree
     private static bool IsLeaf(ulong header) => header >> 32 != 0;
 
     /// <summary>
-    /// The eight bytes of a key after the prefix, padded with zeros, as an integer that sorts like them.
+    /// Returns the eight bytes that follow the key's first <c>prefixLength</c> bytes, padded with zeros, as a
+    /// big-endian integer. Comparing two such integers is equivalent to comparing the bytes.
     /// </summary>
     private static ulong HeadOf(ReadOnlySpan<byte> key, int prefixLength)
     {
@@ -116,7 +123,10 @@ internal sealed partial class KeyTree
         return head;
     }
 
-    /// <summary>The number of heads below <paramref name="head"/>, which is the index of its lower bound.</summary>
+    /// <summary>
+    /// Counts the integers in the sorted <c>heads</c> that are less than <paramref name="head"/>. The count is also the
+    /// index of the first one that is not less.
+    /// </summary>
     /// <remarks>
     /// A linear scan is faster here because its loads are independent, whereas each step of a binary search would wait
     /// for memory. See DESIGN.md.

@@ -15,7 +15,9 @@ public sealed class MemoryEngine : IDeltaEngine
 {
     private const long EmptyRevision = 1;
 
-    /// <summary>The published states that views still pinned when a newer one was published, oldest first.</summary>
+    /// <summary>
+    /// Superseded states that open views were still reading when a newer state was published, oldest first.
+    /// </summary>
     private readonly Queue<PublishedState> _pinned = new();
 
     private RowStore _store = new();
@@ -128,11 +130,12 @@ public sealed class MemoryEngine : IDeltaEngine
 
         if (_store.Rows.HasReleased && _pinned.Count == 0)
         {
-            // Released memory can be reclaimed only in a later epoch, and the next write may be far off. So republish
-            // the same state in a new epoch.
+            // Released memory is reclaimed only after the epoch has advanced. A write would advance it, but may not
+            // come for a long time, so publish the same state again with the next epoch.
             Enter(new PublishedState(
                 _store, _newest.Epoch + 1, _newest.Applied, _newest.Revision, _newest.Compacted, _newest.KeyCount));
-            // Report more work if memory is still above the goal: moving rows pauses while released chunks pile up.
+            // Defragmentation pauses while too many released chunks await reclamation. If they are reclaimed now and
+            // memory use is still above the goal, report that there is more work.
             hasMore |= !_store.Rows.HasReleased && BytesUsed > _store.Rows.BytesGoal;
         }
 
@@ -145,7 +148,8 @@ public sealed class MemoryEngine : IDeltaEngine
     {
         while (true)
         {
-            // If the state is retired before TryEnter, a newer one has been published, so retry.
+            // TryEnter fails if a newer state has replaced this one and this one has been released. Retry with the
+            // newer state.
             var newest = Newest;
             if (newest.TryEnter())
             {

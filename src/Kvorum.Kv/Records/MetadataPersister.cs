@@ -28,7 +28,7 @@ internal sealed class MetadataPersister
         _alarms = alarms;
     }
 
-    /// <summary>The last entry whose effects are staged.</summary>
+    /// <summary>The last log entry whose changes have been passed to the storage engine.</summary>
     public EntryId Last { get; private set; }
 
     /// <summary>The encoded membership as of <see cref="Last"/>; empty if no entry has set one.</summary>
@@ -54,7 +54,7 @@ internal sealed class MetadataPersister
             Check(_leases.Find(lease) is not null, "a key is attached to a missing lease");
             _leases.Attach(lease, id[8..]);
         });
-        _changed.Clear(); // Loading is not a change, but was recorded as one if tracking is already on.
+        _changed.Clear(); // If tracking is already on, the loaded records were wrongly recorded as changes.
         return _hash;
     }
 
@@ -122,7 +122,10 @@ internal sealed class MetadataPersister
         _engine.PutRecord(RecordTable.Members, default, members);
     }
 
-    /// <summary>Stages the records that an entry changed, after it was completely applied.</summary>
+    /// <summary>
+    /// Passes the metadata records that a log entry has changed to the storage engine. Call it after the entry has been
+    /// completely applied.
+    /// </summary>
     public void Stage(EntryId last, ulong hash, int clusterVersion)
     {
         Last = last;
@@ -157,7 +160,8 @@ internal sealed class MetadataPersister
     }
 
     /// <summary>
-    /// Stages the log position, state hash and cluster version of the current rows. Call it before each publish.
+    /// Passes the current log position, state hash and cluster version to the storage engine. Call it each time before
+    /// the engine publishes its pending changes.
     /// </summary>
     public void StageState()
     {

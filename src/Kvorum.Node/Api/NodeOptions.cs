@@ -82,14 +82,14 @@ public sealed record NodeOptions
     public long InboxBytesMax { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// A snapshot is taken when the log written since the last one exceeds both this and that snapshot's size. Default
-    /// 256 MiB.
+    /// The number of log bytes, written since the last snapshot, above which a new snapshot is taken. If the last
+    /// snapshot is larger than this, its size is used instead. Default 256 MiB.
     /// </summary>
     public long SnapshotLogBytes { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// A number of log entries that triggers a snapshot even if they are smaller than <see cref="SnapshotLogBytes"/>;
-    /// null for none.
+    /// The number of log entries that triggers a snapshot, even if their total size is below
+    /// <see cref="SnapshotLogBytes"/>. Null disables this trigger.
     /// </summary>
     public long? SnapshotEntries { get; init; }
 
@@ -108,8 +108,8 @@ public sealed record NodeOptions
     public long WalSegmentBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// Whether a node without watchers lets the leader delay commit notifications. Only simulations of older builds
-    /// disable it.
+    /// If true, a follower without watchers allows the leader to send a new commit index with the next entries or tick,
+    /// instead of immediately. Only the simulator sets this to false.
     /// </summary>
     internal bool DefersCommitNotices { get; init; } = true;
 
@@ -166,8 +166,8 @@ public sealed record NodeOptions
     public bool ReducesQuota { get; init; }
 
     /// <summary>
-    /// The leader compacts history older than this, hourly or once per this period if that is shorter. Default: not
-    /// set.
+    /// How long history is kept. The leader compacts older history every hour, or at this interval if it is less than
+    /// an hour. Default: not set.
     /// </summary>
     public TimeSpan? HistoryAge { get; init; }
 
@@ -178,8 +178,9 @@ public sealed record NodeOptions
     public long? HistoryRevisions { get; init; }
 
     /// <summary>
-    /// Whether to keep all history even when space runs out. Default false: from cluster version 5 on, a node without
-    /// <see cref="HistoryAge"/> and <see cref="HistoryRevisions"/> then compacts the oldest history.
+    /// Whether to keep all history even when space runs out. Default false, which means that the oldest history is
+    /// compacted to free space. That requires cluster version 5, and applies only if neither <see cref="HistoryAge"/>
+    /// nor <see cref="HistoryRevisions"/> is set.
     /// </summary>
     public bool KeepsAllHistory { get; init; }
 
@@ -231,7 +232,10 @@ public sealed record NodeOptions
     /// <summary>Hooks for fault injection. Default: null, for none.</summary>
     public NodeLab? Lab { get; init; }
 
-    /// <summary>Passes the data directory's lock to the node, if the host has already acquired it.</summary>
+    /// <summary>
+    /// Returns the data directory's lock if the host has already acquired it. The node then takes ownership of the
+    /// lock.
+    /// </summary>
     internal Func<IDisposable?>? TakeOverLock { get; init; }
 
     /// <summary>Observes the replica for the simulator's invariant checks; null in production.</summary>
@@ -250,19 +254,24 @@ public sealed record NodeOptions
     /// </summary>
     internal bool HasStableLeadership { get; init; }
 
-    /// <summary>The highest cluster version; the simulator lowers it to run a node as an older build.</summary>
+    /// <summary>
+    /// The highest cluster version that this node supports. The simulator lowers it to imitate an older build.
+    /// </summary>
     internal int SupportedVersion { get; init; } = ClusterVersion.Latest;
 
     internal long ElectionMicroseconds => TickInterval.Ticks * ElectionTicks / TimeSpan.TicksPerMicrosecond;
 
     internal MemoryShares Memory => new(MemoryBytesMax, EngineBytesMax, ReducesQuota);
 
-    /// <summary>The initial cluster, or the contacts of a joining node.</summary>
+    /// <summary>The members of a new cluster or, for a joining node, the existing members to contact.</summary>
     internal IReadOnlyList<MemberAddress> Initial => InitialMembers.Count > 0
         ? InitialMembers
         : [.. Voters.Select(node => new MemberAddress(node, "", "", []))];
 
-    /// <summary>The largest <see cref="EngineBytesMax"/> for the memory engine under a memory limit.</summary>
+    /// <summary>
+    /// Returns the largest quota (<see cref="EngineBytesMax"/>) that the in-memory engine can use within the given
+    /// memory limit.
+    /// </summary>
     public static long LargestQuotaIn(long memoryBytes) => new MemoryShares(memoryBytes, long.MaxValue).DataBytes;
 
     /// <summary>

@@ -3,8 +3,9 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Tracks whether a restarted node has caught up with every state that it served before. The target index comes from
-/// the <see cref="AppliedFile"/>, or else from the first read index that a leader confirms (thesis §6.4).
+/// Tracks whether a restarted node has applied its log far enough that clients cannot see older data than they saw
+/// before the restart. The index to reach (the target) comes from the <see cref="AppliedFile"/>, or else from the first
+/// read index that a leader confirms (thesis §6.4).
 /// </summary>
 internal sealed class RestartProgress
 {
@@ -25,8 +26,8 @@ internal sealed class RestartProgress
     public bool NeedsReadIndex => _target is null;
 
     /// <summary>
-    /// Sets the target, unless it is already known. The index must cover every state that the node served before its
-    /// restart. Runs on the replica's thread.
+    /// Sets the log index that the restarted node must reach, unless that index is already set. It must be at least the
+    /// index of any state that clients read from the node before the restart. Runs on the replica's thread.
     /// </summary>
     public void OnTarget(LogIndex index)
     {
@@ -40,7 +41,9 @@ internal sealed class RestartProgress
         }
     }
 
-    /// <summary>Records the applied index. The applier calls it after publishing that state.</summary>
+    /// <summary>
+    /// Records the applied index. The apply thread calls it once the state at that index is visible to readers.
+    /// </summary>
     public void OnApplied(LogIndex applied)
     {
         if (IsOutdated)

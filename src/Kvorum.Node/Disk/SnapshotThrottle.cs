@@ -7,13 +7,13 @@ namespace Kvorum.Node;
 /// <param name="bytesPerSecond">The rate limit, which must be at least 1.</param>
 internal sealed class SnapshotThrottle(TimeProvider time, long bytesPerSecond)
 {
-    /// <summary>Unused allowance accumulates for at most one second divided by this number.</summary>
+    /// <summary>Sets the token bucket's capacity, which is the bytes per second divided by this number.</summary>
     private const int BurstsPerSecond = 10;
 
     private readonly long _perSecond = time.TimestampFrequency;
     private Int128 _freeAt = time.GetTimestamp();
 
-    /// <summary>Whether something may be sent now.</summary>
+    /// <summary>Whether the rate limit allows more snapshot data to be sent now.</summary>
     public bool IsFree => _freeAt <= time.GetTimestamp();
 
     /// <summary>Charges sent bytes to the bucket, which delays the next send in proportion.</summary>

@@ -9,13 +9,13 @@ namespace Kvorum.Node;
 internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, NodeOptions options)
 {
     /// <summary>
-    /// Memory is reserved only for commands whose growth or response has at least this many bytes. The queue limits
-    /// already bound the total of smaller ones.
+    /// Memory is reserved for a command only if it grows the store, or has a response, of at least this many bytes.
+    /// Smaller commands need no reservation, because the proposal queue's limits already bound their total.
     /// </summary>
     private const int ReservedBytesMin = 512;
 
     /// <summary>
-    /// An upper bound on the overhead of an ordinary transaction's rows, beyond their keys and values.
+    /// An upper bound on the bytes that an ordinary transaction adds to the store in addition to its keys and values.
     /// </summary>
     private const int OverheadBytesMax = 16 * 1024;
 
@@ -26,8 +26,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private const int SpaceDivisor = 4;
 
     /// <summary>
-    /// The account that all commands which rewrite stored values are charged to. It cannot collide with a user's
-    /// account, because no user name contains a line break.
+    /// The key in <c>_growthBytes</c> that is shared by all commands which rewrite stored values. The other keys are
+    /// user names. No user name contains a line break, so this key cannot collide with one.
     /// </summary>
     private const string SharedAccount = "\n";
 
@@ -44,8 +44,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private long _wantedBytes = long.MaxValue;
 
     /// <summary>
-    /// Whether deletes must be checked for memory. A delete adds a tombstone per key, which can double an in-memory
-    /// state.
+    /// Whether a delete must be checked against the available memory. A delete adds one tombstone per key, which can
+    /// double the size of an in-memory store.
     /// </summary>
     private bool CountsTombstones => !machine.Engine.KeepsRecords && Quota < _memory.DeletingStateBytes
         && HeldBytes > _memory.DeletingStateBytes / 2;
@@ -57,15 +57,17 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     private long TombstoneSpace => Math.Max(_memory.DeletingStateBytes - HeldBytes, KvLimits.CommandBytesMax);
 
     /// <summary>
-    /// Whether an in-memory engine holds too much unused memory, which readers or maintenance must release first.
+    /// Whether writes must wait because the in-memory engine is over its memory limit and much of that memory is
+    /// garbage. Open readers or background maintenance have yet to release it.
     /// </summary>
     private bool AwaitsMemory => machine.Engine is { KeepsRecords: false, BytesUsed: var held } engine
         && held > _memory.At(machine.ClusterVersion).StateBytes
         && held > MemoryArbiter.WithWaste(engine.DataBytes);
 
     /// <summary>
-    /// Whether the quota is exceeded only by history that cannot be compacted yet. Compaction never removes the newest
-    /// revision's tombstones, so a write must be admitted to create a newer revision before trimming can continue.
+    /// Whether the store is over its quota only because of history that cannot be compacted yet. Compaction never
+    /// removes the tombstones of the latest revision. One more write must therefore be admitted, to create a newer
+    /// revision, before compaction can free that space.
     /// </summary>
     private bool IsTrimmingStuck => options.TrimsHistory(machine)
         && machine.Engine.CompactedRevision == machine.Engine.Revision
@@ -75,10 +77,10 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         Math.Max(cost.GrowthBytes + cost.TombstoneBytes, cost.ResponseBytes) >= ReservedBytesMin;
 
     /// <summary>
-    /// Returns the account that a command's growth of the state is charged to. Each user has an account, so that one
-    /// user's flood cannot starve the others, and <see cref="LogWindow"/> bounds the total of those accounts. The
-    /// window does not count the stored values that a command rewrites, so all such commands share a single account
-    /// instead.
+    /// Returns the key in <c>_growthBytes</c> under which a command's growth of the store is counted. Normally this is
+    /// the user's name, so that a flood of writes from one user cannot starve the others; <see cref="LogWindow"/>
+    /// limits the total over all users. However, <c>LogWindow</c> does not count the stored values that a command
+    /// rewrites, so all such commands share the key <c>SharedAccount</c>.
     /// </summary>
     public static string AccountOf(Command command, in CommandCost cost) =>
         cost.GrowthBytes > (2L * WorkEstimate.BytesOf(command)) + OverheadBytesMax
@@ -130,7 +132,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
     };
 
     /// <summary>
-    /// Checks a command against the applied sessions, permissions, quotas and leases. Runs on the applier's thread.
+    /// Checks a command, before it is proposed, against the sessions, permissions, quotas and leases in the state
+    /// machine. Runs on the apply thread.
     /// </summary>
     public CommandPreview Preview(Command command, in CommandCost cost)
     {
@@ -163,7 +166,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         }
     }
 
-    /// <summary>Returns and resets the size to which the data must be trimmed for the waiting writes to fit.</summary>
+    /// <summary>
+    /// Returns the size to which compaction must shrink the data so that the waiting writes fit, and resets that value.
+    /// </summary>
     public long TakeWantedBytes()
     {
         lock (_lock)
@@ -183,16 +188,17 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         var isFull = space < 0 && !IsTrimmingStuck;
         space = Math.Max(space, 0);
 
-        // A single command may exceed the quota, which raises the alarm, but only by twice the command size limit. A
-        // command that rewrites stored values could otherwise exceed it by far more.
+        // One command is allowed to overshoot the quota, which raises the NOSPACE alarm. Limit the overshoot to twice
+        // the maximum command size, because a command that rewrites stored values can grow the store by far more than
+        // its own size.
         var growth = cost.GrowthBytes - (2L * options.Limits.CommandBytes);
         return isFull switch
         {
             // The quota is exceeded but no alarm is raised yet. Wait until history is dropped or the alarm is raised.
             true when !machine.Alarms.Any(alarm => alarm.Kind is AlarmKind.SpaceExceeded) => new(GateAction.Wait),
 
-            // Refuse the write, unless it is a session's first command. The applier refuses that one too, but opens the
-            // session, which the client needs in order to delete keys.
+            // Refuse the write here, unless it is the first command of a client session. The state machine refuses that
+            // command too, but opens the session while doing so. The client needs the session to delete keys.
             true when command.Session is not { Sequence: 1 } => Refuse(CommandStatus.SpaceExceeded),
             _ when isLimited && AwaitsMemory => new(GateAction.Wait),
             _ when growth > space => TrimOrRefuse(Quota - growth, CommandStatus.SpaceExceeded),
@@ -237,7 +243,9 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         machine.LeaseBytes <= (IsGrant(command) ? _memory.LeaseGrantBytes : _memory.LeaseBytes)
         || HasReserve(command, machine.LeaseBytes, _memory.LeaseBytes, static holder => holder.LeaseBytes);
 
-    /// <summary>Whether a command attaches keys to leases although their memory has reached its limit.</summary>
+    /// <summary>
+    /// Whether a command attaches keys to a lease while the memory used by leases is already above its limit.
+    /// </summary>
     private bool NeedsReserveForKeys(Command command, in CommandCost cost) =>
         cost.LeaseBytes > 0 && command is Put or Txn && machine.LeaseBytes > _memory.LeaseBytes;
 
@@ -250,13 +258,13 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
         : part is Put put && machine.FindLease(put.Lease, withKeys: false) is { } lease && lease.Owner != user;
 
     /// <summary>
-    /// Whether the sender may use the reserve: memory above the limit for leases or sessions, which is kept for users
-    /// that hold little of it.
+    /// Whether the sender may exceed the memory limit for leases or sessions. A reserve above that limit is kept for
+    /// users who currently use little of that memory.
     /// </summary>
     /// <remarks>
-    /// Leases and sessions each also have a lower limit, for new leases and for large results. A user's other requests
-    /// can fill the memory between the two limits, so the only reserve lies above the higher one. Requests in flight
-    /// can exhaust even the reserve, so root is always admitted while it holds little.
+    /// Leases and sessions each also have a second, lower limit, which applies to new leases and to large results. The
+    /// memory between the two limits cannot serve as a reserve, because a user's other requests can fill it. Requests
+    /// in flight can exhaust even the reserve, so root is always admitted while it uses less than 1/16 of the limit.
     /// </remarks>
     private bool HasReserve(Command command, long used, long limit, Func<Holder, long> held)
     {
@@ -289,7 +297,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
     private bool TryReserve(string account, in CommandCost cost, long space)
     {
-        // A lagging follower overestimates the free quota, so a fixed limit applies too.
+        // Limit the growth to a fraction of the free quota, and also to a fixed size, because a lagging follower
+        // overestimates the free quota.
         var growthMax = space == long.MaxValue ? space : Math.Min(space / SpaceDivisor, _memory.ProposalBytes / 2);
         lock (_lock)
         {
@@ -302,8 +311,8 @@ internal sealed class ProposalGate(KvMachine machine, ReadableEngine readable, N
 
             if (cost.GrowthBytes + cost.TombstoneBytes > KvLimits.CommandBytesMax)
             {
-                // Withdraw the request to trim history, which this command may have made. Other waiting commands repeat
-                // theirs.
+                // This large command may have requested a compaction to make room for itself. It fits now, so cancel
+                // the request. Other commands that are still waiting will request a compaction again.
                 _wantedBytes = long.MaxValue;
             }
 

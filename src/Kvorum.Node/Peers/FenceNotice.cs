@@ -1,8 +1,9 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// A frame that reports the sender's version fence: the cluster version that its data directory durably requires. It is
-/// not a Raft message, and goes only to peers that announced support for <paramref name="Version"/>.
+/// A message that tells a peer the minimum cluster version that the sender has durably recorded in its data directory
+/// (its version fence). It is not a Raft message, and is sent only to peers that have announced support for
+/// <paramref name="Version"/>.
 /// </summary>
 internal readonly record struct FenceNotice(int Version, bool WantsReply)
 {

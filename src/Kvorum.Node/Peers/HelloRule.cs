@@ -75,19 +75,20 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
         if (known.Incarnation == 0
             || (named != 0 && named == incarnation && known.Incarnation != incarnation))
         {
-            // The peer connects for the first time, or the leader has promoted it with this incarnation. Trust only
-            // this incarnation from now on.
+            // Either the peer is connecting for the first time, or the leader has promoted it with this data directory
+            // id (incarnation). From now on, trust the peer only with this id.
             return new PeerIdentity(known.Node, incarnation, IsReplaced: false);
         }
 
-        // Keep the first incarnation on record, because a later data directory lacks the votes and acknowledgements of
-        // the first.
+        // Keep the recorded data directory id (incarnation) even if the peer presents a different one. A replacement
+        // directory lacks the votes and acknowledged entries that the original directory stored.
         return known.Incarnation != incarnation && named == 0 ? known with { IsReplaced = true } : known;
     }
 
     /// <param name="isFirst">
-    /// Whether this is the peer's first hello to this process. Later hellos also report the terms and entries that this
-    /// node has stored since startup, so they cannot be compared with <see cref="Found"/>.
+    /// Whether this is the peer's first handshake with this process. Only then can the term and log index that the peer
+    /// remembers for this node be compared with <see cref="Found"/>, the state found on disk at startup. In later
+    /// handshakes, they include what this node has stored since startup.
     /// </param>
     public HelloVerdict Decide(in PeerHello hello, bool isFirst)
     {
@@ -110,8 +111,9 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
     }
 
     /// <summary>
-    /// Whether the peer belongs to a different cluster that has the same ids, as happens when a cluster is rebuilt with
-    /// the same settings. Such a peer must be refused before <see cref="Decide"/> trusts its records of this node.
+    /// Whether the peer belongs to a different cluster that has the same cluster and node ids, as happens when a
+    /// cluster is rebuilt with the same settings. Such a peer must be refused before <see cref="Decide"/> is called,
+    /// because that method believes what the peer remembers about this node.
     /// </summary>
     /// <param name="peerIncarnations">The peer's <see cref="IncarnationsIn"/>. Releases up to 0.5 send none.</param>
     public bool IsForeign(in PeerHello hello, IReadOnlyList<ulong> peerIncarnations)
@@ -121,7 +123,8 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
             return false;
         }
 
-        // The membership is unknown while the log is being repaired.
+        // The membership is empty while the log is being repaired. Assume then that this node is a voter if its
+        // identity file lists any peers.
         var isVoter = Membership.Members.Count == 0 ? Identity.Peers.Count > 0 : Membership.IsVoter(Identity.Node);
         var isIntactVoter = HasHistory && isVoter && (Identity.MayVote || IsNamedByMembership);
         var hasMet = RecordOf(Identity, hello.Node).Incarnation != 0;
@@ -132,16 +135,17 @@ internal sealed record HelloRule(NodeIdentity Identity, Membership Membership, I
             return true;
         }
 
-        // Records can also differ within one cluster, after disks were replaced. In that case both nodes still know at
-        // least one common incarnation.
+        // Even within one cluster, the peer may remember a different data directory id (incarnation) for this node, if
+        // disks were replaced. In that case the ids that the two nodes know have at least one in common.
         var known = IncarnationsIn(Identity).Concat(Membership.Members.Select(member => member.Incarnation));
         if (!RemembersAnotherDirectory(hello) || known.Intersect(peerIncarnations.Append(hello.Incarnation)).Any())
         {
             return false;
         }
 
-        // A new, empty directory also shares no incarnation with its own cluster. It is not foreign, and is recognized
-        // by having neither a record of the peer nor a log.
+        // The two nodes know no common data directory id. That also happens within one cluster if this node's directory
+        // is new and empty. Such a node has neither a record of the peer nor a log, and must not treat the peer as
+        // foreign.
         return hasMet || (isIntactVoter && peerIncarnations.Count > 0);
     }
 

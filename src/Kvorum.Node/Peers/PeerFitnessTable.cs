@@ -7,7 +7,8 @@ namespace Kvorum.Node;
 internal sealed class PeerFitnessTable(TimeProvider time, NodeOptions options)
 {
     /// <summary>
-    /// The number of reports over which round trips and stalls are evaluated, which span three election timeouts.
+    /// The number of recent reports from which round-trip times and stalls are evaluated. This many reports cover three
+    /// election timeouts.
     /// </summary>
     public const int SamplesMax = 6;
 
@@ -67,7 +68,9 @@ internal sealed class PeerFitnessTable(TimeProvider time, NodeOptions options)
         }
     }
 
-    /// <summary>Returns the peer's report, or null if there is no recent one.</summary>
+    /// <summary>
+    /// Returns the peer's latest report of how suitable it is as leader; null if there is no recent report.
+    /// </summary>
     public Fitness? Of(ulong node)
     {
         lock (_lock)

@@ -14,7 +14,9 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
     private readonly SortedDictionary<NodeId, Sampling> _peers = [];
     private long _nextProbe;
 
-    /// <summary>Whether the leader should start a read round only to measure the round-trip times.</summary>
+    /// <summary>
+    /// Whether it is time for the leader to send a round of read-index heartbeats just to measure the round-trip times.
+    /// </summary>
     public bool IsProbeDue(long now)
     {
         if (now < _nextProbe)
@@ -43,7 +45,8 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
 
             if (heartbeat.ReadRound != peer.NewestRound)
             {
-                // Keep the pending sample: on a busy, distant link, the next round always starts before the response.
+                // Do not replace a measurement that is still waiting for its reply. On a busy link with high latency,
+                // the next heartbeat round always starts before the reply arrives, so no measurement would complete.
                 peer.NewestRound = heartbeat.ReadRound;
                 peer.Pending ??= (heartbeat.ReadRound, time.GetTimestamp());
             }
@@ -73,8 +76,9 @@ internal sealed class RoundTrips(TimeProvider time, NodeMetrics metrics, long pe
         public Term Term => term;
 
         /// <summary>
-        /// The newest read round sent to the peer. It starts as null, so that the very first heartbeat is timed. A
-        /// leader that is too distant to commit never starts a read round, and would otherwise get no sample.
+        /// The read-index round number in the latest heartbeat to the peer. A heartbeat is timed when this number
+        /// changes. It starts as null, so that the very first heartbeat is timed too. Otherwise a leader whose latency
+        /// is too high to commit anything would get no sample, because it never starts a read-index round.
         /// </summary>
         public ulong? NewestRound { get; set; }
 

@@ -16,7 +16,9 @@ internal readonly record struct RecordedMessage(string Event, string Text, bool 
     /// <summary>The term in which the peer was leader when contact was lost; null if it was not the leader.</summary>
     public Term? LedTerm { get; init; }
 
-    /// <summary>The time since the peer's last message; null if that does not indicate when contact was lost.</summary>
+    /// <summary>
+    /// The time since the peer's last message; null if that time is not a reliable measure of when contact was lost.
+    /// </summary>
     public TimeSpan? Silence { get; init; }
 
     public bool IsDisconnected { get; init; }
@@ -51,7 +53,9 @@ internal readonly record struct RecordedMessage(string Event, string Text, bool 
 /// <summary>Describes Raft's events in human-readable sentences.</summary>
 internal static class EventDescriptions
 {
-    /// <param name="silence">How long the election timer had been running before this step.</param>
+    /// <param name="silence">
+    /// How long the election timer had been running before Raft processed the input that caused the event.
+    /// </param>
     public static RecordedMessage? Of(RaftEvent happened, NodeNames names, TimeSpan silence, bool wasLeader) =>
         happened switch
         {

@@ -13,7 +13,8 @@ internal sealed class LeaderBalancer(
     ReplicaDiagnostics diagnostics, Action<Input> step)
 {
     /// <summary>
-    /// The leader's backlog above which round-trip times reflect its own queues rather than the network.
+    /// If the leader's backlog exceeds this many bytes, measured round-trip times reflect queueing on the leader rather
+    /// than network latency.
     /// </summary>
     private const long BacklogBytesMax = 512 * 1024;
 
@@ -105,8 +106,8 @@ internal sealed class LeaderBalancer(
     }
 
     /// <summary>
-    /// Measures each peer's acknowledgement latency. This needs no fitness reports, so it also works for peers with
-    /// older builds, which send none.
+    /// Measures how long each peer takes to acknowledge log entries. The leader measures this itself, so it also works
+    /// for peers with older builds, which do not report their own latencies.
     /// </summary>
     private void TimeAcks(long now)
     {

@@ -69,7 +69,9 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
         }
     }
 
-    /// <summary>Stops counting drained commands against the limits.</summary>
+    /// <summary>
+    /// Stops counting commands against the queue's limits. They were counted since <c>Drain</c> or <c>Hold</c>.
+    /// </summary>
     public void Release(int callers, long bytes)
     {
         lock (_lock)
@@ -80,8 +82,8 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
     }
 
     /// <summary>
-    /// Charges commands that bypass this queue to its limits. These are the node's own commands, and those that are
-    /// retried after the leader refused them.
+    /// Counts commands against this queue's limits although they do not pass through the queue. These are commands that
+    /// the node generates itself, and commands that are retried after the leader refused them.
     /// </summary>
     public void Hold(long bytes, int callers = 1)
     {
@@ -101,7 +103,7 @@ internal sealed class ProposalQueue(ReplicaInbox inbox, int callersMax, long byt
 
         if (_chunkUsed + size > _chunk.Length)
         {
-            // Existing slices keep the old chunk alive.
+            // Start a new buffer. Commands that were encoded into the old buffer still reference it.
             _chunk = new byte[Math.Min(ChunkBytes, Math.Max(2 * _chunk.Length, 4 * Math.Max(size, 1024)))];
             _chunkUsed = 0;
         }

@@ -3,13 +3,14 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Relays lease renewals from a lagging follower to the leader, which proposes and applies each and sends back the
-/// result. The follower cannot respond in time itself, because only applying a renewal shows whether the lease exists
-/// and the caller may renew it. Renewing twice is harmless, so a renewal that this node has already proposed may be
-/// relayed as well. Thread-safe.
+/// Relays lease renewals from a lagging follower to the leader. The leader proposes and applies each renewal, and sends
+/// back the result. Without this, the follower could not respond in time: it learns whether the lease exists, and
+/// whether the caller may renew it, only by applying the renewal. Renewing twice is harmless, so a renewal that this
+/// node has already proposed may be relayed as well. Thread-safe.
 /// </summary>
 /// <param name="lastRequestId">
-/// The id after which request ids start. It differs between restarts, so that a late response matches no request.
+/// Request ids start after this value. It differs at each restart, so that a late response to an earlier process
+/// matches no request.
 /// </param>
 internal sealed class RenewalRelay(
     ITransport transport, CompletionBatcher completions, NodeOptions options, ulong lastRequestId)
@@ -29,7 +30,8 @@ internal sealed class RenewalRelay(
     private bool _isClosed;
 
     /// <param name="isProposed">
-    /// Whether the renewal was also proposed normally. It is then relayed only if the node lags.
+    /// True if the renewal was also submitted as an ordinary proposal. In that case it is relayed to the leader only if
+    /// this node is lagging.
     /// </param>
     /// <returns>False if the queue is full or the node has stopped.</returns>
     public bool TryAdd(LeaseRenew command, PendingProposal waiter, bool isProposed)

@@ -9,7 +9,9 @@ namespace Orleans.Hosting;
 public static class KvorumClusteringExtensions
 {
     /// <summary>Uses Kvorum as this silo's membership table.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// If null, the default options and the application's registered <c>KvorumClient</c> are used.
+    /// </param>
     public static ISiloBuilder UseKvorumClustering(
         this ISiloBuilder builder, Action<KvorumClusteringOptions>? configureOptions = null)
     {
@@ -25,7 +27,9 @@ public static class KvorumClusteringExtensions
         builder.UseKvorumClustering(Connect(connectionString));
 
     /// <summary>Finds this client's gateways in Kvorum.</summary>
-    /// <param name="configureOptions">Null for the defaults and the application's <c>KvorumClient</c>.</param>
+    /// <param name="configureOptions">
+    /// If null, the default options and the application's registered <c>KvorumClient</c> are used.
+    /// </param>
     public static IClientBuilder UseKvorumClustering(
         this IClientBuilder builder, Action<KvorumClusteringOptions>? configureOptions = null)
     {

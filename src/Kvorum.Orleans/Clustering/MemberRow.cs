@@ -13,8 +13,8 @@ internal sealed record MemberRow(
         [.. (entry.SuspectTimes ?? []).Select(vote => new Suspicion(vote.Item1.ToParsableString(), vote.Item2))]));
 
     /// <summary>
-    /// Decodes a row. It uses the later of the row's and the heartbeat's alive time, because the row may have been
-    /// written from an older read.
+    /// Decodes a silo's membership entry. Both the row and the separate heartbeat key store an <c>IAmAliveTime</c>. The
+    /// later one is used, because the row's writer may have copied the time from an outdated read.
     /// </summary>
     public static MembershipEntry Decode(KeyValue item, KeyValue? heartbeat)
     {

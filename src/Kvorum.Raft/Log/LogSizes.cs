@@ -4,7 +4,8 @@ namespace Kvorum.Raft;
 internal sealed class LogSizes(long strideBytes)
 {
     /// <summary>
-    /// Pairs of an index and the total bytes before it, sampled about every <c>strideBytes</c> bytes.
+    /// Samples of the log, taken about every <c>strideBytes</c> bytes. Each has an entry's index and the total size of
+    /// the entries before it.
     /// </summary>
     private readonly List<(LogIndex Index, long Before)> _samples = [];
 
@@ -31,8 +32,8 @@ internal sealed class LogSizes(long strideBytes)
     public void Forget(LogIndex upTo) => _samples.RemoveAll(sample => sample.Index <= upTo);
 
     /// <summary>
-    /// Returns the index up to which to truncate so that about <paramref name="bytes"/> remain before
-    /// <paramref name="last"/>, or 0 if the log is smaller.
+    /// Returns the index up to which the start of the log can be discarded, so that about <paramref name="bytes"/>
+    /// bytes remain before <paramref name="last"/>. Returns 0 if the log is already smaller than that.
     /// </summary>
     public LogIndex TruncationIndexFor(LogIndex last, long bytes)
     {

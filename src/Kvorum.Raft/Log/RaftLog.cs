@@ -23,7 +23,8 @@ internal sealed class RaftLog
     public const int EntryOverheadBytes = 96;
 
     /// <summary>
-    /// Once the first block retains more bytes of evicted entries than this, it is copied to release them.
+    /// The maximum bytes of evicted entries that the first block of entries may still reference. Above this, the block
+    /// is replaced by a copy without them, so that their memory is released.
     /// </summary>
     private const int StaleBytesMax = 512 * 1024;
 
@@ -133,8 +134,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Reads the in-memory entries again after the scan at startup, whose payloads point into a reused buffer. It must
-    /// be called before any slice is taken.
+    /// Replaces the in-memory entries with the given copies. This is needed after the log scan at startup, because the
+    /// payloads from that scan point into a reused buffer. Call it before the first call to <c>Slice</c>.
     /// </summary>
     /// <param name="entries">All entries after <see cref="Start"/>.</param>
     public void Reload(IReadOnlyList<LogEntry> entries)

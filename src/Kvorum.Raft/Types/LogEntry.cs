@@ -37,9 +37,10 @@ public readonly record struct LogEntry(EntryId Id, EntryKind Kind, ReadOnlyMemor
 public readonly record struct HardState(Term Term, NodeId? VotedFor)
 {
     /// <summary>
-    /// Returns this state with its term raised to at least <paramref name="term"/>, the term of an entry or snapshot
-    /// that this replica holds. Any vote cast in that term can safely be forgotten: a candidate has no entry of the
-    /// term that it campaigns in, so this replica rejects every such candidate as out of date (paper §5.4.1).
+    /// Returns this state with its term raised to at least <paramref name="term"/>, which is the term of an entry or
+    /// snapshot that this replica holds. It is safe if the replica has forgotten a vote that it cast in that term. A
+    /// candidate's log has no entry of the term that it campaigns in, so this replica's log is more up to date, and it
+    /// will not vote again in that term (paper §5.4.1).
     /// </summary>
     public HardState In(Term term) => term > Term ? new HardState(term, VotedFor: null) : this;
 }

@@ -1,6 +1,8 @@
 namespace Kvorum.RocksDb;
 
-/// <summary>A RocksDB write batch. Its changes are applied atomically, and cannot be looked up before that.</summary>
+/// <summary>
+/// A RocksDB write batch. Its changes are applied atomically when the batch is written, and cannot be read before then.
+/// </summary>
 internal sealed unsafe class Batch : IDisposable
 {
     /// <summary>

@@ -25,7 +25,8 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_write_buffer_size(Handle, (nuint)options.WriteBufferBytes);
         rocksdb_options_set_max_write_buffer_number(Handle, options.WriteBuffersMax);
 
-        // Each level-0 compaction rewrites the level below, so wait for more files when the write buffers are small.
+        // Small write buffers produce small level-0 files. Let more of them accumulate before compacting, because each
+        // level-0 compaction rewrites the next level.
         var merged = (int)Math.Clamp(MergedBytesGoal / options.WriteBufferBytes, 4, 16);
         rocksdb_options_set_level0_file_num_compaction_trigger(Handle, merged);
         rocksdb_options_set_level0_slowdown_writes_trigger(Handle, merged + 16);
@@ -47,8 +48,9 @@ internal sealed partial class NativeOptions
         rocksdb_options_set_max_log_file_size(Handle, 4 << 20);
         rocksdb_options_set_stats_dump_period_sec(Handle, 0);
 
-        // A filter or index larger than a cache shard would be reread at every lookup. So new files partition their
-        // filters and indexes, and each shard gets at least 16 MiB to hold those of older, unpartitioned files.
+        // A filter or index that is larger than a cache shard would be reread from disk at every lookup. To avoid that,
+        // new files use partitioned filters and indexes. Older files are not partitioned, so each shard also gets at
+        // least 16 MiB.
         var cache = rocksdb_lru_cache_options_create();
         rocksdb_lru_cache_options_set_capacity(cache, (nuint)options.BlockCacheBytes);
         rocksdb_lru_cache_options_set_num_shard_bits(cache, (int)Math.Min(6, long.Log2(options.BlockCacheBytes >> 24)));

@@ -23,7 +23,9 @@ internal sealed class ArchiveException(string message, Exception? inner = null) 
 /// <param name="End">The log position and state at the end of the file.</param>
 internal sealed record ArchivePreamble(IReadOnlyList<ulong> Incarnations, LogMark End);
 
-/// <summary>The layout that writer and reader share (docs/formats.md, "Archive").</summary>
+/// <summary>
+/// The file format of the backup archive, shared by its writer and reader (docs/formats.md, "Archive").
+/// </summary>
 internal static class ArchiveFormat
 {
     public const uint Version = 1;

@@ -41,7 +41,7 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
     private string? _lostTimeline;
     private long? _deleteRefusedAt;
 
-    // The results of this node's checks as a follower.
+    // The results of the checks in which this node, as a follower, tests whether it can read the archive.
     private bool _isUnshared;
     private string? _accessProblem;
     private long? _checkingSince;
@@ -167,9 +167,13 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
         }
     }
 
-    /// <summary>Records that this node, as leader, has opened a timeline for writing.</summary>
-    /// <param name="lost">The timeline that the leader expected and did not find; null if none.</param>
-    /// <returns>Whether this node, as a follower, could not read what the former leader wrote.</returns>
+    /// <summary>Records that this node, as leader, has started writing to a timeline of the archive.</summary>
+    /// <param name="lost">
+    /// The timeline that this node expected in the archive but did not find; null if none is missing.
+    /// </param>
+    /// <returns>
+    /// True if this node, while it was a follower, was unable to read the previous leader's archive files.
+    /// </returns>
     public bool OnOpened(string? lost)
     {
         lock (_lock)
@@ -226,7 +230,9 @@ internal sealed class ArchiveProgress(string location, TimeProvider time, ILogge
 
     /// <summary>Records and logs a gap: a range of changes that cannot be restored.</summary>
     /// <param name="before">The last file before the gap.</param>
-    /// <param name="isSurveyed">Whether a listing of the archive has shown that this file can be restored.</param>
+    /// <param name="isSurveyed">
+    /// True if listing the archive has confirmed that the file <c>before</c> can be restored.
+    /// </param>
     public void OnGap(ArchiveFile before, string reason, bool isSurveyed = false)
     {
         lock (_lock)

@@ -11,7 +11,10 @@ namespace Kvorum.Server.Archive;
 /// </param>
 internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, ILogger logger, CancellationToken cancel)
 {
-    /// <summary>The time within which a replaced cluster would have added a file if it were still running.</summary>
+    /// <summary>
+    /// How long to wait before concluding that the cluster which wrote an older timeline has stopped. A running cluster
+    /// would have added a file within this time.
+    /// </summary>
     private const long SourceSilenceMillisecondsMax = 60_000;
 
     /// <summary>The age at which an unfinished file counts as abandoned. No write takes this long.</summary>
@@ -44,10 +47,12 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
         return true;
     }
 
-    /// <summary>Deletes the expired timelines that the current one replaces.</summary>
-    /// <param name="current">The timeline being written, whose newest changes must be restorable.</param>
+    /// <summary>
+    /// Deletes the archive's expired timelines, provided that the current timeline is their successor.
+    /// </summary>
+    /// <param name="current">The timeline being written. Its newest changes must be restorable.</param>
     /// <param name="onKept">
-    /// Called for each expired timeline that is kept because the current one does not replace it.
+    /// Called for each expired timeline that is kept because the current timeline is not its successor.
     /// </param>
     /// <returns>False if the time ran out.</returns>
     public bool PruneOthers(Timeline current, Action<Timeline> onKept)
@@ -83,9 +88,10 @@ internal sealed class Retention(long now, TimeSpan period, Func<bool> hasTime, I
     }
 
     /// <summary>
-    /// Returns the replaced timelines that may be deleted. Separate installations can have equal addresses, so a
-    /// replacement may be only apparent. If a replaced timeline has kept growing, or it is too early to tell, this
-    /// cluster may be just a copy, and none is returned.
+    /// Returns the older timelines that the current timeline has replaced, and that may therefore be deleted. Separate
+    /// installations can have the same addresses, so this cluster may only appear to replace another one that is still
+    /// running. The result is therefore empty if another cluster's timeline has received files since it was replaced,
+    /// or if it is too early to tell.
     /// </summary>
     private Dictionary<string, long> ReplacedBy(Timeline current)
     {

@@ -1,9 +1,9 @@
 namespace Kvorum.Server.Archive;
 
 /// <summary>
-/// The clock that decides when archive files expire. It ignores a forward jump of the wall clock for a whole retention
-/// period, so that a wrong clock cannot expire files early. By then, the files from before the jump have expired by
-/// either clock. Thread-safe.
+/// The clock that decides when archive files expire. If the wall clock jumps forward, this clock ignores the jump for a
+/// whole retention period, so that a wrong wall clock cannot expire files early. After that period, the files from
+/// before the jump have expired whether or not the jump was correct. Thread-safe.
 /// </summary>
 internal sealed class RetentionClock(TimeProvider time, TimeSpan retention)
 {

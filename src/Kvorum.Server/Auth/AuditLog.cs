@@ -14,14 +14,14 @@ namespace Kvorum.Server;
 internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// The limit for queued lines and reservations. The last reservation may exceed it, so that even a very large one
-    /// can succeed.
+    /// The limit on the total bytes of queued lines and reservations. A reservation is granted whenever the total is
+    /// still below the limit, whatever its size, so that even a very large one can succeed.
     /// </summary>
     public const int PendingBytesMax = 16 << 20;
 
     /// <summary>
-    /// The queue limit for events of denied requests. Anyone can cause denials and logins, so such events have lower
-    /// limits than changes, and cannot crowd those out.
+    /// The queue size above which events for denied requests are dropped. Anyone can cause denials and login attempts,
+    /// so those events have lower limits than changes do. They then cannot fill the space that changes need.
     /// </summary>
     private const int QueuedBytesMaxForRefusals = 512 << 10;
 
@@ -61,9 +61,10 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
     }
 
     /// <summary>
-    /// Reserves buffer space for a change's line, until the line is recorded or the space is released.
+    /// Reserves buffer space for the audit line of a change. The reservation lasts until the line is recorded or
+    /// <c>Release</c> is called.
     /// </summary>
-    /// <param name="needsFile">Whether to fail also while the file cannot be written.</param>
+    /// <param name="needsFile">If true, the reservation also fails while writes to the audit file are failing.</param>
     /// <returns>The bytes reserved.</returns>
     /// <exception cref="OverloadedException">
     /// The queue is full, or the file is needed and cannot be written.
@@ -118,7 +119,9 @@ internal sealed class AuditLog(string path, JobRunner jobs, ILogger logger, Time
         await flushed.WaitAsync(WriteWaitMax, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Queues an event without a reservation, or counts it as dropped.</summary>
+    /// <summary>
+    /// Queues an event for which no space was reserved. If a limit is reached, the event is dropped and only counted.
+    /// </summary>
     public void Add(AuditEvent happened)
     {
         var line = happened.ToLine(time.GetUtcNow());

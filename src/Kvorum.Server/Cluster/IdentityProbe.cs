@@ -2,7 +2,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server;
 
-/// <summary>Asks peer URLs for the facts that <see cref="IdentityRule"/> needs.</summary>
+/// <summary>Queries other nodes at their peer URLs, to collect the input for <see cref="IdentityRule"/>.</summary>
 internal static class IdentityProbe
 {
     /// <summary>

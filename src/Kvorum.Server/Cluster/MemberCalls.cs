@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Sends a request for <see cref="MemberDirectory.MemberUrlOf"/> to that member's peer port. If the port serves no HTTP
-/// or cannot be dialled, the request goes to the member's client URL, as do requests for other URLs.
+/// Routes HTTP requests to other members. A request whose URL came from <see cref="MemberDirectory.MemberUrlOf"/> goes
+/// to the member's peer port, or to its client URL if the peer port is unreachable or does not serve HTTP. A request
+/// with any other URL is sent to that URL as usual.
 /// </summary>
 internal sealed class MemberCalls : DelegatingHandler
 {

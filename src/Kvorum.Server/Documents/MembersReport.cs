@@ -49,7 +49,10 @@ internal sealed record MembersReport(
     }
 }
 
-/// <summary>The first fields of the response to a membership change. The plan and the membership follow.</summary>
+/// <summary>
+/// The first fields of the response to a membership change. In the response, they are followed by the fields of
+/// <c>ChangePlan</c> and by the membership.
+/// </summary>
 internal sealed record ChangeResult(
     string? Name = null, string? Id = null, bool DryRun = false, bool Allowed = true, string? Refusal = null);
 

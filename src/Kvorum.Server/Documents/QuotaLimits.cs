@@ -3,7 +3,7 @@ using Kvorum.Kv;
 
 namespace Kvorum.Server;
 
-/// <summary>The limits of a quota by their names in requests, responses, metrics and the audit log.</summary>
+/// <summary>The names under which a quota's limits appear in requests, responses, metrics and the audit log.</summary>
 internal static class QuotaLimits
 {
     public const string Bytes = "bytes";

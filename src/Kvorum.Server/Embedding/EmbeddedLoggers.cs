@@ -14,7 +14,7 @@ internal sealed class EmbeddedLoggers(ILoggerFactory inner) : ILoggerFactory
 
     public void Dispose()
     {
-        // The program owns the factory.
+        // Do not dispose the wrapped factory, because the application owns it.
     }
 
     private sealed class Translator(ILogger inner) : ILogger

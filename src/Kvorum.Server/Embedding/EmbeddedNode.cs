@@ -79,8 +79,9 @@ internal sealed class EmbeddedNode : IAsyncDisposable
     public KvorumServer? Server => _server;
 
     /// <summary>
-    /// The check whether the cluster has lost data that its backups hold; the result is null if not. It is assigned
-    /// before <see cref="Server"/>, and may not complete until the cluster first has a quorum.
+    /// A task that checks whether the cluster has lost data that exists in its backups. Its result is null if nothing
+    /// was lost. The property is set before <see cref="Server"/> is. The task may not complete until the cluster first
+    /// has a quorum.
     /// </summary>
     public Task<LostData?> Loss { get; private set; } = Task.FromResult<LostData?>(null);
 

@@ -3,7 +3,10 @@ namespace Kvorum.Server.Doctor;
 /// <summary>Diagnoses scheduled backups that fail or are late.</summary>
 internal static class BackupFindings
 {
-    /// <summary>Extra time allowed for writing a backup, which may take longer than a short interval.</summary>
+    /// <summary>
+    /// Extra time before a backup is reported as overdue. If the backup interval is short, writing a backup may take
+    /// longer than the interval.
+    /// </summary>
     private const long GraceSeconds = 60;
 
     public static IEnumerable<Finding> Of(Checkup checkup) => checkup.Responding.Select(Of).OfType<Finding>();

@@ -7,8 +7,9 @@ internal static class QuorumFindings
     {
         NodeCheckup[] silent = [.. checkup.Nodes.Where(node => !node.HasResponded)];
 
-        // A node that does not respond is considered down, unless there is a leader and other nodes are connected to
-        // it. Without a leader a connection proves nothing, because a hung process keeps its connections.
+        // A node that does not respond is considered down, unless the cluster has a leader and other nodes are still
+        // connected to the unresponsive node. Without a leader, an open connection does not show that the node works,
+        // because a hung process keeps its connections open.
         var isLed = checkup.Responding.Any(node => node.Now.Leader is not null);
         NodeCheckup[] down = [.. silent.Where(node => !isLed || !checkup.IsConnectedToOthers(node))];
         NodeCheckup[] voteless = [.. checkup.Responding.Where(node => IsVoter(checkup, node) && !CanVote(node))];

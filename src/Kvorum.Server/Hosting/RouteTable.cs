@@ -23,8 +23,9 @@ internal sealed class RouteTable(ServerContext context, StatusSources sources, F
     private static readonly MinDataRate SlowestReader = new(bytesPerSecond: 240, TimeSpan.FromSeconds(5));
 
     /// <summary>
-    /// Builds one handler for all routes, which expects paths relative to the node's root. It does not use endpoint
-    /// routing, which in an embedding application has already selected this handler.
+    /// Builds one handler for all routes. The handler expects paths relative to the node's root. It does not use
+    /// ASP.NET Core's endpoint routing, because in an embedding application that routing has already run, to select
+    /// this handler.
     /// </summary>
     public RequestDelegate Build(IServiceProvider services, FaultLab? lab)
     {

@@ -4,7 +4,10 @@ using Microsoft.AspNetCore.Http;
 namespace Kvorum.Server.Rest;
 
 /// <summary>Finds the routes of a percent-encoded path, without allocating.</summary>
-/// <remarks>Endpoint routing would match the decoded path, which loses a key's dot segments and escapes.</remarks>
+/// <remarks>
+/// ASP.NET Core's endpoint routing is not used, because it matches the decoded path. Decoding would lose the "." and
+/// ".." segments and the percent escapes that are part of a key.
+/// </remarks>
 internal sealed class RestRouter
 {
     private readonly FrozenDictionary<string, Resource>.AlternateLookup<ReadOnlySpan<char>> _literal;

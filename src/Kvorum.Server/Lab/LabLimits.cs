@@ -1,6 +1,6 @@
 namespace Kvorum.Server.Lab;
 
-/// <summary>The lab's limits and intervals.</summary>
+/// <summary>The limits and intervals of the fault-injection lab.</summary>
 internal static class LabLimits
 {
     /// <summary>The maximum number of active faults.</summary>
@@ -15,11 +15,12 @@ internal static class LabLimits
     /// <summary>The maximum duration of a fault: one day.</summary>
     public const double SecondsMax = 24 * 60 * 60;
 
-    /// <summary>The longest name of a fault's owner, in characters.</summary>
+    /// <summary>The maximum length of an injected fault's "owner" field, in characters.</summary>
     public const int OwnerCharactersMax = 64;
 
     /// <summary>
-    /// The maximum number of rounds when ending all faults. Each round may learn of more faults from other nodes.
+    /// The maximum number of rounds for ending all injected faults. Several may be needed, because in each round other
+    /// nodes may report faults that this node did not know.
     /// </summary>
     public const int HealRoundsMax = 3;
 
@@ -32,13 +33,13 @@ internal static class LabLimits
     /// </summary>
     public static readonly TimeSpan QueueingTimeMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>The timeout for another node to receive and apply a change.</summary>
+    /// <summary>The timeout for another node to receive and apply a change to the injected faults.</summary>
     public static readonly TimeSpan NotifyTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The shorter timeout for status queries, and for nodes that did not respond before.</summary>
     public static readonly TimeSpan QueryTimeout = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The interval for resending faults to a node that missed a change.</summary>
+    /// <summary>The interval for resending the injected faults to a node that missed a change to them.</summary>
     public static readonly TimeSpan ResendInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long the program that started the nodes may take to kill or pause a node's process.</summary>

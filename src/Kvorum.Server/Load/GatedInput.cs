@@ -6,25 +6,29 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Kvorum.Server;
 
-/// <summary>A connection's transport, whose input passes through the <see cref="ReadGate"/>.</summary>
+/// <summary>
+/// Wraps a connection's transport, so that each read waits for permission from the <see cref="ReadGate"/>.
+/// </summary>
 /// <remarks>
-/// The gate admits connections in turns. One turn covers all input that has arrived, including the bytes still in the
-/// kernel; otherwise every connection would hold part of a frame or a TLS record while it waits for its next turn. The
-/// end of the input also waits for a turn, because closing a connection allocates exceptions for all its streams before
-/// it frees anything.
+/// The <c>ReadGate</c> lets connections read one after another. When a connection's turn comes, it may read all input
+/// that has arrived, including the bytes still in the kernel's buffer. Otherwise every connection would hold a partial
+/// frame or TLS record in memory while it waits for its next turn. Reporting the end of the input also waits for a
+/// turn, because closing a connection allocates exceptions for all its streams before it frees any memory.
 /// </remarks>
 /// <param name="evicted">
-/// Completes when the node closes the connection to free its memory, which cancels any wait at the gate.
+/// Completes when the node closes the connection to free its memory. This cancels any wait for a turn.
 /// </param>
 internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate gate, Task evicted)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;
 
-    /// <summary>The buffer of the current read, if that read is gated.</summary>
+    /// <summary>The buffer that the current read returned; null if that read bypassed the <c>ReadGate</c>.</summary>
     private ReadOnlySequence<byte>? _buffer;
 
-    /// <summary>The bytes that have passed the gate and are not consumed yet.</summary>
+    /// <summary>
+    /// The number of bytes that the <c>ReadGate</c> has admitted but the reader has not consumed yet.
+    /// </summary>
     private long _admittedBytes;
 
     public PipeReader Input => this;
@@ -35,7 +39,8 @@ internal sealed class GatedInput(IDuplexPipe transport, Socket socket, ReadGate 
         gate.IsActive ? ReadInTurnAsync(cancellationToken) : _input.ReadAsync(cancellationToken);
 
     /// <summary>
-    /// Bypasses the gate, because Kestrel calls this only for the body of a request that the node has already seen.
+    /// Reads without waiting for the <c>ReadGate</c>. Kestrel calls this method only for the body of a request that has
+    /// already reached the node.
     /// </summary>
     public override bool TryRead(out ReadResult result) => _input.TryRead(out result);
 

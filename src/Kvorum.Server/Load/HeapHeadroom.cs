@@ -1,8 +1,9 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// Keeps part of the heap uncommitted during a burst, which outruns the background collections of
-/// <see cref="HeapLimit"/>. Only one thread may use it at a time.
+/// Forces garbage collections during a burst of allocations, so that part of the heap limit (the headroom) stays
+/// uncommitted. The background collections of <see cref="HeapLimit"/> cannot keep up with such a burst. Only one thread
+/// may use this class at a time.
 /// </summary>
 /// <remarks>
 /// Once the whole heap is committed, an allocation can fail although much of it is free (see <c>LargeArray</c>).
@@ -12,8 +13,8 @@ namespace Kvorum.Server;
 internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action<int> collect)
 {
     /// <summary>
-    /// The part of the heap to keep uncommitted. It is capped at what a burst needs, because the collections that
-    /// restore it pause the node.
+    /// The number of heap bytes to keep uncommitted. It is no larger than a burst of allocations needs, because the
+    /// garbage collections that keep it free pause the node.
     /// </summary>
     private readonly long _headroomBytes = Math.Min(heapBytesMax / 12, 64 << 20);
 
@@ -27,8 +28,8 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
 
     /// <summary>Collects garbage if the heap has grown into its headroom.</summary>
     /// <returns>
-    /// The bytes that the caller should free, so that three times the headroom is free; 0 if nearly twice the headroom
-    /// is free already, or no full collection ran.
+    /// The number of bytes that the caller should release to bring the free memory up to three times the headroom.
+    /// Returns 0 if no full collection was needed, or if that collection left at least 1.75 times the headroom free.
     /// </returns>
     public long MakeRoom()
     {
@@ -37,7 +38,8 @@ internal sealed class HeapHeadroom(long heapBytesMax, Func<long> measure, Action
         var step = _headroomBytes / 4;
         _bytesMin = Math.Min(_bytesMin, bytes);
 
-        // If the last collection did not help, collect again only after the heap has grown by another step.
+        // Do nothing below the threshold. If the last full collection left the heap near or above the threshold, also
+        // wait until the heap has grown by a quarter of the headroom ('step').
         if (bytes <= Math.Max(threshold, _bytesMin + step))
         {
             return 0;

@@ -1,6 +1,6 @@
 namespace Kvorum.Server;
 
-/// <summary>One user's row in the <see cref="TenantLedger"/>. Thread-safe.</summary>
+/// <summary>The resource usage of one user, as tracked by the <see cref="TenantLedger"/>. Thread-safe.</summary>
 internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time)
 {
     private readonly long[] _bytes = new long[2];
@@ -29,7 +29,10 @@ internal sealed class Tenant(string name, Func<Rank> rank, TimeProvider time)
 
     public int Watchers => Volatile.Read(ref _watchers);
 
-    /// <summary><see cref="Requests"/> at the ledger's last two samples. Guarded by its lock.</summary>
+    /// <summary>
+    /// The last two values of <see cref="Requests"/> that the <c>TenantLedger</c> sampled. Guarded by the ledger's
+    /// lock.
+    /// </summary>
     public (long Older, long Newer) Samples { get; set; }
 
     public long BytesOf(Pool pool) => Volatile.Read(ref _bytes[(int)pool]);

@@ -8,7 +8,8 @@ internal static class GrpcMetrics
 {
     public static void Write(PrometheusWriter page, MethodCounters[] methods)
     {
-        // Dashboards subtract handled from started calls to count open streams, so both series exist from the start.
+        // Write the "started" series and the "handled" series for OK even while they are zero. Dashboards subtract
+        // handled calls from started calls to count the open streams, so they need both.
         const string Handled = "grpc_server_handled_total";
         page.Header(Handled, "Completed gRPC and JSON gateway calls, by method and status.", "counter");
         foreach (var method in methods)

@@ -8,8 +8,8 @@ internal sealed record PeerTransportOptions
     public required ulong Node { get; init; }
 
     /// <summary>
-    /// The other members at startup. After <see cref="PeerTransport.SetPeers"/> has been called, they only supply
-    /// details that its list lacks.
+    /// The other members at startup. Once <see cref="PeerTransport.SetPeers"/> has been called, its argument replaces
+    /// this list, which is then used only to fill in missing details.
     /// </summary>
     public required IReadOnlyList<ServerMember> Peers { get; init; }
 
@@ -22,10 +22,15 @@ internal sealed record PeerTransportOptions
     /// <summary>The certificate and trusted CAs for peers at https:// URLs.</summary>
     public LiveCredentials Tls { get; init; } = LiveCredentials.None;
 
-    /// <summary>Exchanges identity details in handshakes; null for a transport without a server.</summary>
+    /// <summary>
+    /// Exchanges details of the nodes' identities during handshakes; null if the transport is used without a
+    /// <c>KvorumServer</c>.
+    /// </summary>
     public IdentityExchange? Identity { get; init; }
 
-    /// <summary>Runs the dial loops; null for a transport without a server.</summary>
+    /// <summary>
+    /// Runs the background loops that connect to peers; null if the transport is used without a <c>KvorumServer</c>.
+    /// </summary>
     public JobRunner? Jobs { get; init; }
 
     /// <summary>The total time allowed for connecting and exchanging hellos.</summary>

@@ -13,7 +13,10 @@ internal sealed record ProcessLine(ulong Id, bool HasWorked, IReadOnlyList<ulong
     public string Text => Id == 0 ? "" : string.Concat(
         SplitClusters.Select(cluster => $" {cluster:x16}").Prepend($"{Prefix}{Id:x16} {(HasWorked ? 1 : 0)}"));
 
-    /// <returns>The text before the line, and the line; <see cref="None"/> if it is missing or invalid.</returns>
+    /// <returns>
+    /// The handshake text that precedes the "process" line, and the parsed line. If that line is missing or invalid,
+    /// the whole text and <see cref="None"/>.
+    /// </returns>
     public static (string Before, ProcessLine Line) Split(string text) =>
         text.Split(Prefix, 2) is [var before, var rest]
         && rest.Split('\n')[0].Split(' ') is [var id, ("0" or "1") and var hasWorked, .. var clusters]

@@ -7,12 +7,15 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A network request admitted by the <see cref="RequestGate"/>, through which front ends call the node. Each operation
-/// applies the caller's identity, memory reservation, timeout and cancellation.
+/// A network request that the <see cref="RequestGate"/> has admitted. The API handlers (front ends) call the node
+/// through this object. Each of its operations applies the caller's identity, memory reservation, timeout and
+/// cancellation.
 /// </summary>
 internal partial class ClientRequest : IRequestDeadline, IDisposable
 {
-    /// <summary>The maximum attempts of a read whose result keeps growing while it waits for memory.</summary>
+    /// <summary>
+    /// The maximum number of attempts at a read. A read is repeated if its result has grown while it waited for memory.
+    /// </summary>
     private const int TriesMax = 4;
 
     private readonly RequestGate _gate;
@@ -75,9 +78,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     /// <param name="copies">The memory to reserve for the returned rows, as a multiple of their size.</param>
     public async Task<CommandResult> ProposeAsync(Command command, int copies = 1)
     {
-        // Check the key permissions before proposing, except in two cases that are left to the state machine. A
-        // session's retry must get its recorded result even if the permission has been revoked, and a small put is
-        // cheap to log.
+        // Check the key permissions before proposing. Two kinds of command are checked only later, by the state
+        // machine. One is a command with a client session, because a retry must get its recorded result even if the
+        // permission has been revoked since. The other is a small put, which is cheap to write to the log.
         var need = new AccessRequirement(Access.User, command);
         var isScreened = command is { Session: null } and not Put { ReturnPrevious: false, Value.Length: <= 1_024 };
         await Caller.RequireAsync(isScreened ? need : new AccessRequirement(Access.User)).ConfigureAwait(false);
@@ -135,7 +138,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
             || (result.Status is CommandStatus.SpaceExceeded && _gate.Status.Alarms.Count == 0))
         {
             var resource = result.Status is CommandStatus.TooManyLeases ? LoadResource.Leases : LoadResource.State;
-            _gate.Shortages.CountRefusal(resource, Tenant.Name); // A NOSPACE alarm is reported separately.
+            _gate.Shortages.CountRefusal(resource, Tenant.Name); // Refusals during an alarm are not counted here.
         }
 
         IsApplied = true;
@@ -143,10 +146,13 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return result;
     }
 
-    /// <summary>Undoes a write of this request for a caller that has given up or lost its permission.</summary>
+    /// <summary>
+    /// Proposes a transaction that undoes a write of this request. Used when the client has stopped waiting or has lost
+    /// its permission.
+    /// </summary>
     /// <remarks>
-    /// It does nothing while the node is impaired and refusing requests, because the undo could then be applied after
-    /// the client's retry on another member.
+    /// Does nothing while this node is unhealthy and refuses requests. The undo could then be delayed, and be applied
+    /// after the client has retried the write on another member.
     /// </remarks>
     public async Task CleanUpAsync(Txn command)
     {
@@ -191,7 +197,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         };
         for (var tries = 1; ; tries++)
         {
-            // Pass no token to a local read, which never waits. Kestrel allocates the token only when it is accessed.
+            // A local read never waits, so it needs no cancellation token. Not accessing the token saves an allocation,
+            // because Kestrel creates it on first use.
             var cancel = consistency is Consistency.Local ? CancellationToken.None : Cancel;
             var result = await ReadPermittedAsync(query, consistency, _timing.EnterNode(query.Key), cancel)
                 .ConfigureAwait(false);
@@ -212,13 +219,16 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
     }
 
-    /// <summary>Authorizes a range and opens a view, for a front end that reads it incrementally.</summary>
+    /// <summary>
+    /// Checks that the caller may read a range, and opens a view of the store. Used by API handlers that read the range
+    /// incrementally.
+    /// </summary>
     public async ValueTask<IEngineView> OpenViewAsync(RangeQuery query, Consistency consistency)
     {
         var need = AccessRequirement.Read(query.Key, query.RangeEnd);
         await Caller.CatchUpAfterStartAsync(consistency).ConfigureAwait(false);
         await Caller.RequireAsync(need).ConfigureAwait(false);
-        // This read only waits for consistency; it returns no rows.
+        // Do a dummy read that returns no keys, only to wait until this node meets the requested consistency level.
         var probe = new RangeQuery(query.Key, default) { AtRevision = long.MaxValue };
         await Node.ReadAsync(probe, consistency, _timing.EnterNode(query.Key), Cancel).ConfigureAwait(false);
         var view = Node.OpenView();
@@ -244,7 +254,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         return Node.OpenView();
     }
 
-    /// <summary>Reserves memory for a response that the front end builds from a view.</summary>
+    /// <summary>
+    /// Reserves memory for a response that the API handler builds by reading directly from a view of the store.
+    /// </summary>
     /// <exception cref="OverloadedException">The memory did not become free in time.</exception>
     public ValueTask ReserveResultAsync(long bytes)
     {
@@ -257,7 +269,9 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         ReadPermittedAsync(query, consistency, _gate.Timeout, Cancel).AsTask();
 
     /// <inheritdoc cref="RequestGate.CatchUpAsync"/>
-    /// <exception cref="CallerRefusedException">The current rules do not admit the caller.</exception>
+    /// <exception cref="CallerRefusedException">
+    /// After catching up, the node finds that the caller is not authorized.
+    /// </exception>
     public async Task CatchUpAsync(Consistency consistency = Consistency.Linearizable)
     {
         if (consistency is not Consistency.Local)
@@ -274,8 +288,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
     public Task TryCatchUpAsync() => _gate.TryCatchUpAsync(this);
 
     /// <summary>
-    /// Creates a watcher without a permission check. The front end must check before this call, and after each batch of
-    /// events.
+    /// Creates a watcher without checking permissions. The API handler must check them before this call, and again
+    /// after each batch of events.
     /// </summary>
     public Watcher Watch(WatchOptions options, Action<Watcher> onReady) => Node.Watch(options, onReady);
 
@@ -344,8 +358,8 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var capture = await Node.CaptureAsync(Cancel).ConfigureAwait(false);
         try
         {
-            // If the authentication state is not known to be current, fail instead of catching up. The capture would
-            // still be old, and a restore from it might have authentication off.
+            // Fail if the authentication state may be out of date. Catching up would not help, because the snapshot has
+            // already been captured, and a cluster restored from it might have authentication disabled.
             var refusal = Caller.IsAuthKnown
                 ? Caller.Check(new AccessRequirement(Access.Root))
                 : throw new AuthUnknownException();
@@ -430,11 +444,13 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         var waitingBytes = bytes + MemoryCosts.WaiterBytes;
         if (CommandCost.NeedsView(command))
         {
-            // Cap the estimate: the node itself rejects a larger result, and advises how to ask for less.
+            // Cap the estimate, so that an oversized result is not rejected here. The node rejects it later, with a
+            // message that explains how to request less data.
             bytes += copies * Math.Min(ResponseBytesOf(command), Memory.Budget.ReservationBytesMax / 2);
         }
 
-        // Never reject a session's command as too large here: it may be a retry whose result the node has recorded.
+        // Cap the reservation for a command that has a client session, so that it is never rejected here as too large.
+        // The command may be a retry whose result the node has already recorded.
         bytes = command.Session is null ? bytes : Math.Min(bytes, Memory.Budget.ReservationBytesMax);
         return bytes <= MemoryCosts.IncludedBytes ? default : Memory.Response.GrowAsync(bytes, waitingBytes, Cancel);
     }
@@ -448,7 +464,7 @@ internal partial class ClientRequest : IRequestDeadline, IDisposable
         }
         catch (KvorumException)
         {
-            return 0; // The state cannot be read; the call that follows waits for it or reports why.
+            return 0; // The store cannot be read now. The request itself will wait, or report the error.
         }
     }
 

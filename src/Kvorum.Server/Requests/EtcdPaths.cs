@@ -6,14 +6,16 @@ namespace Kvorum.Server;
 internal static class EtcdPaths
 {
     /// <summary>
-    /// Marks Kvorum's own requests, which a disabled gateway still serves. It grants no permission, and earlier
-    /// releases ignore it.
+    /// The query string that marks a request from one Kvorum node to another. The JSON gateway serves such a request
+    /// even when it is disabled. The query string grants no permission, and earlier releases ignore it.
     /// </summary>
     public const string OwnQuery = "?kvorum";
 
     public static readonly string[] GatewayPrefixes = ["/v3/", "/v3beta/", "/v3alpha/"];
 
-    /// <summary>Whether a path belongs to the JSON gateway, served or not.</summary>
+    /// <summary>
+    /// Whether a path starts with one of the JSON gateway's prefixes, whether or not a method exists at that path.
+    /// </summary>
     public static bool IsGateway(ReadOnlySpan<char> path)
     {
         foreach (var prefix in GatewayPrefixes)
@@ -36,7 +38,8 @@ internal static class EtcdPaths
         && IsGateway(request.Path.Value);
 
     /// <summary>
-    /// Whether a path starts with a known gRPC package. A key of the short-form API can look the same.
+    /// Whether a path starts with the name of a known gRPC package. Note that a key in a <c>/{key}</c> path of the HTTP
+    /// API can start with the same text.
     /// </summary>
     public static bool IsGrpc(ReadOnlySpan<char> path) =>
         path.StartsWith("/etcdserverpb.", StringComparison.Ordinal)

@@ -21,7 +21,8 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
     public long Reserve(Command command) => Covers(command) ? Reserve(new AccessRequirement(Access.User, command)) : 0;
 
     /// <summary>
-    /// Reserves space for an administrative change that is not a command. <see cref="End"/> records it.
+    /// Reserves space in the audit log's buffer for an administrative change that is not a state machine command, such
+    /// as a membership change. <see cref="End"/> records the event.
     /// </summary>
     /// <exception cref="Kvorum.Node.OverloadedException">The audit log cannot accept the event.</exception>
     public void ReserveAdministration() => _administrationBytes += Reserve(default(AccessRequirement));
@@ -35,7 +36,8 @@ internal sealed class RequestAudit(AuditLog log, bool auditsWrites, RequestAutho
     }
 
     /// <summary>
-    /// Records a clean-up command without a reservation. It must not be rejected, because the client cannot retry it.
+    /// Records a command that the server issues to undo a client's write. It reserves no buffer space, because a failed
+    /// reservation would reject the command, and the client cannot retry it.
     /// </summary>
     public void RecordCleanUp(Command command)
     {

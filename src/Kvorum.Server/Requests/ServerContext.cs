@@ -23,8 +23,8 @@ internal sealed record ServerContext(
     public MemoryBudget Budget => Gate.Budget;
 
     /// <summary>
-    /// Runs the memory budget's maintenance. The budget keeps a fixed size if it was set explicitly or the node is
-    /// embedded.
+    /// Runs the background task that maintains the memory budget. The task does not resize the budget if its size was
+    /// configured explicitly or the node is embedded.
     /// </summary>
     public Task RunBudgetAsync(CancellationToken stop)
     {

@@ -16,7 +16,10 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>Values are truncated to this length in the listing.</summary>
     protected const int ValueBytesMax = 256;
 
-    /// <summary>The maximum rows per step. Between steps the scan holds no view and no thread.</summary>
+    /// <summary>
+    /// The maximum number of rows that one <c>Step</c> call searches. Between calls, the scan keeps no view of the
+    /// store open and occupies no thread.
+    /// </summary>
     public const int StepRowsMax = 4_096;
 
     private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(1);
@@ -40,7 +43,7 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>The key at which the next step begins; null at the end.</summary>
     public byte[]? Next { get; private set; } = from;
 
-    /// <summary>Whether another name was found that does not fit in the listing.</summary>
+    /// <summary>Whether the scan has found another lock or queue that does not fit in the listing.</summary>
     public bool IsFull { get; private set; }
 
     /// <summary>Whether the listing ends here: it is complete, full or out of time.</summary>
@@ -53,13 +56,17 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     /// <summary>The maximum number of rows that are read to describe one lock or queue.</summary>
     public int NameRowsMax { get; init; } = 250_000;
 
-    /// <summary>Whether the row limit for the current name has been exceeded.</summary>
+    /// <summary>
+    /// Whether more than <c>NameRowsMax</c> rows have been read for the current lock or queue, so that its description
+    /// is incomplete.
+    /// </summary>
     protected bool IsPartial => Rows - _rowsBeforeName > NameRowsMax;
 
     protected TimeProvider Time => time;
 
     /// <summary>
-    /// Finds and describes the next name, or stops after <paramref name="rowsMax"/> rows without one.
+    /// Finds the next lock or queue and adds its description to the listing. Stops early if none is found within
+    /// <paramref name="rowsMax"/> rows.
     /// </summary>
     public void Step(IEngineView view, TenantVisibility visibility, int rowsMax)
     {
@@ -105,14 +112,16 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     protected abstract T Describe(IEngineView view, TenantVisibility visibility, byte[] folder);
 
     /// <summary>
-    /// Returns the key at which to continue. An override may skip keys that cannot belong to a new name.
+    /// Returns the key at which the scan continues. An override may return a later key, to skip keys that cannot belong
+    /// to another lock or queue.
     /// </summary>
     protected virtual byte[] Skip(byte[] key) => key;
 
     protected bool IsDescribed(ReadOnlySpan<byte> folder) => _seen.Contains(Convert.ToBase64String(folder));
 
     /// <summary>
-    /// Resets the row limit for the current name, which allows another <see cref="NameRowsMax"/> rows.
+    /// Restarts the row count for the current lock or queue, so that another <see cref="NameRowsMax"/> rows may be
+    /// read.
     /// </summary>
     protected void RenewRows() => _rowsBeforeName = Rows;
 
@@ -147,7 +156,9 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     }
 
     /// <summary>Returns a revision with the time at which this node applied it.</summary>
-    /// <param name="isExact">False if the revision is only an upper bound for the event that it dates.</param>
+    /// <param name="isExact">
+    /// False if the event being reported, such as a lock acquisition, may have happened at an earlier revision.
+    /// </param>
     protected RevisionTime TimeOf(long revision, bool isExact = true) =>
         marks.Of(revision) is { } mark
             ? new(revision, DateTimeOffset.FromUnixTimeMilliseconds(mark.UntilMilliseconds), isExact && mark.IsPrecise)
@@ -156,7 +167,8 @@ internal abstract class NameScan<T>(byte[] prefix, byte[] from, int itemsMax, Lo
     protected void Charge(int bytes) => _bytes += bytes;
 
     /// <summary>
-    /// Returns the key at which to continue after describing a name: a nested name's key, or the end of the folder.
+    /// Returns the key at which the scan continues after a lock or queue has been described. This is normally the end
+    /// of its key prefix, or the key of another lock or queue that is nested under that prefix.
     /// </summary>
     private byte[] Past(IEngineView view, byte[] folder, byte[] key)
     {

@@ -82,7 +82,8 @@ internal sealed partial record BucketUrl(string Bucket, string Prefix, string? E
     private static partial Regex Name();
 
     /// <summary>
-    /// Matches a parameter misplaced in the prefix. A folder such as region=eu is a common layout, and does not match.
+    /// Matches a query parameter or command-line flag that was typed into the URL's path by mistake. A folder name such
+    /// as region=eu is common in buckets, so it does not match.
     /// </summary>
     [GeneratedRegex(
         @"([&;,#:\s]|%3F)(endpoint|region)=|endpoint[-_a-z]*=http|\s--[a-z]",

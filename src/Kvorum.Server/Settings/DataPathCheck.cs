@@ -45,7 +45,8 @@ internal static class DataPathCheck
             return null;
         }
 
-        // Recognize etcd's member/ by its name alone, because only etcd's user may be able to read its contents.
+        // Treat a subdirectory named "member" as etcd's without checking for etcd's files, because they may be readable
+        // only by the account that runs etcd.
         var member = Path.Combine(path, "member");
         if (Directory.Exists(member) && !HoldsNode(member))
         {
@@ -78,7 +79,8 @@ internal static class DataPathCheck
             logger.DataDirectoryHoldsEtcd(shown);
         }
 
-        // "n1" is the directory of the first node of 'kvorum up'.
+        // Check whether the operator meant a subdirectory: one with this node's name, or "n1", which 'kvorum up' uses
+        // for its first node.
         string[] below = [Path.Combine(path, options.Name), Path.Combine(path, "n1")];
         if (!holdsNode && below.FirstOrDefault(HoldsNode) is { } meant)
         {

@@ -84,9 +84,9 @@ public sealed class KvorumOptions
     public bool MovesLeaderForLatency { get; set; } = Defaults.MovesLeaderForLatency;
 
     /// <summary>
-    /// How long a network request, or an in-process call that reads or writes text or JSON values, may wait for a
-    /// leader or a quorum; at most 5 min. Default: 5 s. The methods of <see cref="Node.IKvorum"/> take their own
-    /// timeout.
+    /// How long a request may wait for a leader or a quorum; at most 5 min. Default: 5 s. It applies to network
+    /// requests, and to in-process calls that read or write text or JSON values. The methods of
+    /// <see cref="Node.IKvorum"/> take their own timeout.
     /// </summary>
     public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
 
@@ -139,7 +139,9 @@ public sealed class KvorumOptions
     /// <summary>The longest time between full backups in the archive, at least 1 second. Default: 1 day.</summary>
     public TimeSpan? ArchiveFullInterval { get; set; }
 
-    /// <summary>The pause between log files in the archive, 100 ms to 5 s. Default: 400 ms.</summary>
+    /// <summary>
+    /// The pause between writing one log file to the archive and the next, 100 ms to 5 s. Default: 400 ms.
+    /// </summary>
     public TimeSpan? ArchiveInterval { get; set; }
 
     /// <summary>Tokens, password hashing, the audit log, and credentials for joining.</summary>

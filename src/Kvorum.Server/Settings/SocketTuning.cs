@@ -24,7 +24,8 @@ internal static class SocketTuning
         }
         catch (Exception error) when (error is SocketException or NotSupportedException or ObjectDisposedException)
         {
-            // The option is unsupported, or the connection is gone, which the first read reports.
+            // Ignore the error. Either the option is unsupported, or the connection is closed and the first read will
+            // report that.
         }
     }
 }

@@ -5,7 +5,9 @@ namespace Kvorum.Server;
 
 /// <summary>The contents of a new data directory after an import.</summary>
 /// <param name="Revision">The store's revision, which is at least the snapshot's.</param>
-/// <param name="DetachedKeys">The number of keys whose lease was missing, and which now have none.</param>
+/// <param name="DetachedKeys">
+/// The number of keys that were imported without a lease, because their lease was missing from the snapshot.
+/// </param>
 /// <param name="UserCount">The number of users, which keep their passwords and roles.</param>
 public sealed record EtcdImportResult(
     long Revision, long KeyCount, int LeaseCount, int DetachedKeys, int UserCount)
@@ -15,7 +17,7 @@ public sealed record EtcdImportResult(
     /// <summary>Whether clients of a cluster that starts from the snapshot must authenticate.</summary>
     public bool IsAuthEnabled { get; init; }
 
-    /// <summary>By how much the revision was raised.</summary>
+    /// <summary>The amount that the import added to the snapshot's revision.</summary>
     internal long RevisionIncrease { get; init; }
 }
 
@@ -38,19 +40,20 @@ public sealed record EtcdImportOptions
     public long RevisionIncrease { get; init; }
 
     /// <summary>
-    /// Discards all history. Watches from older revisions then fail as compacted, which makes clients reload instead of
-    /// missing the rollback.
+    /// Discards all history. A watch from an older revision then fails with a "compacted" error. That makes its client
+    /// reload the data, instead of not noticing that the store was rolled back.
     /// </summary>
     public bool IsCompacted { get; init; }
 
     /// <summary>
-    /// Whether to add the increase to the last restore's revision (<see cref="RestoreRecord"/>), if that is higher than
-    /// the snapshot's.
+    /// If true, and the previous restore (<see cref="RestoreRecord"/>) reached a higher revision than the snapshot,
+    /// <c>RevisionIncrease</c> is added to that revision instead of to the snapshot's.
     /// </summary>
     internal bool PassesLastRestore { get; init; }
 
     /// <summary>
-    /// A lower bound for the final increase, so that the new revision exceeds all those in an archive.
+    /// The minimum amount to add to the snapshot's revision. It is used to make the new revision higher than every
+    /// revision in a backup archive.
     /// </summary>
     internal long RevisionIncreaseMin { get; init; }
 
@@ -110,9 +113,9 @@ public static class EtcdImport
             snapshotPath, import.MayLackHash, import.Progress, options.DataPath, import.Cancel);
         if (import.PassesLastRestore && RestoreRecord.ReadBeside(options) is > 0 and var last)
         {
-            // Normally the increase also covers the gap up to the last restore's revision. Skip that if the archive's
-            // lower bound already reflects that restore, so that a new machine without the record computes the same
-            // revision.
+            // If the previous restore reached a higher revision than the snapshot, add the difference to the increase.
+            // Skip this if RevisionIncreaseMin, which comes from the archive, already accounts for that restore. A new
+            // machine, which has no record of the restore, then computes the same revision as this one.
             var gap = Math.Max(0, last - content.FindRevision());
             var isKnown = import.RevisionIncreaseMin >= gap + (import.RevisionIncrease / 2);
             import = import with { RevisionIncrease = import.RevisionIncrease + (isKnown ? 0 : gap) };

@@ -3,12 +3,14 @@ using Kvorum.Node;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The directory that a restore fills; disposing it before <see cref="Complete"/> removes what the restore created. It
-/// is filled in place, because a mount point cannot be renamed and its parent may be read-only.
+/// The data directory that a restore writes to. Disposing this object before <see cref="Complete"/> removes what the
+/// restore created. The files are written directly into the directory, not into a temporary one that is then renamed,
+/// because the directory may be a mount point and its parent may be read-only.
 /// </summary>
 /// <remarks>
-/// A locked marker file is written first and member.json last. A marker without member.json means that a restore is
-/// running or was killed: no node starts there, and the next restore removes its files.
+/// The restore first creates and locks a marker file, and writes member.json last. If the marker exists but member.json
+/// does not, a restore is running or was killed. A node refuses to start in such a directory, and the next restore
+/// removes the leftover files.
 /// </remarks>
 internal sealed class RestoreTarget : IDisposable
 {
@@ -82,7 +84,7 @@ internal sealed class RestoreTarget : IDisposable
         var marker = Path.Combine(path, MarkerName);
         if (File.Exists(marker))
         {
-            File.Delete(marker); // The restore was killed after its last write.
+            File.Delete(marker); // The restore had finished, but was killed before removing the marker.
         }
     }
 
@@ -108,7 +110,8 @@ internal sealed class RestoreTarget : IDisposable
         using var marker = _marker;
         try
         {
-            // If member.json exists, the files belong to a node, possibly one that started concurrently, and must stay.
+            // Remove the files only if member.json does not exist. If it exists, they belong to a node, which may have
+            // started during this restore.
             var isOurs = marker is not null && IsIncomplete(_path);
             if (isOurs)
             {
@@ -128,7 +131,8 @@ internal sealed class RestoreTarget : IDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The caller reports the original error. If any file could not be removed, the marker stays too.
+            // Ignore a failed clean-up, so that the caller reports the restore's original error. If a file could not be
+            // removed, the marker file also remains.
         }
     }
 

@@ -143,7 +143,9 @@ internal sealed class HistoryGenerator
         }
     }
 
-    /// <summary>Moves the steps to a randomly chosen key set.</summary>
+    /// <summary>
+    /// Picks one of the independent sets of keys at random, and renames the steps' keys to those of that set.
+    /// </summary>
     private List<Step> Spread(List<Step> steps)
     {
         var set = _keys == 1 ? 0 : Draw(_keys);

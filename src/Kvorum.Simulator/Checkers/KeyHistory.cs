@@ -10,8 +10,8 @@ namespace Kvorum.Simulator;
 internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, int Bit, bool ChecksFailure)
 {
     /// <summary>
-    /// An earlier operation of unknown outcome that is indistinguishable from this one; −1 for none. To skip symmetric
-    /// orders, the search takes this operation only after its twin.
+    /// The index of an earlier operation of unknown outcome that is indistinguishable from this one; −1 for none. The
+    /// search tries this operation only after the earlier one, because the opposite order would give the same result.
     /// </summary>
     public int Twin { get; init; } = -1;
 
@@ -39,7 +39,10 @@ internal sealed record KeyOperation(Operation Operation, CompiledStep[] Steps, i
         TryReplay(values, state, out after) && (!IsUnknown || after != state);
 
     /// <summary>Computes the state after this operation, which may equal the previous state.</summary>
-    /// <returns>False if the response would differ, or if an operation of unknown outcome would be refused.</returns>
+    /// <returns>
+    /// False if the recorded response is impossible in this state, or if the operation has an unknown outcome and could
+    /// not take effect in this state.
+    /// </returns>
     public bool TryReplay(ValueTable values, int state, out int after)
     {
         after = state;
@@ -159,8 +162,9 @@ internal static class KeyHistory
     }
 
     /// <summary>
-    /// Drops writes of unknown outcome whose values no client saw, because each would double the search. Keeps them if
-    /// an append or a failed comparison could have observed them indirectly.
+    /// Removes the writes of unknown outcome whose values no client saw, because each of them would double the search
+    /// space. Removes nothing if the key has an append or a failed comparison, whose result could depend on such a
+    /// write.
     /// </summary>
     private static List<KeyOperation> WithoutUnseen(List<KeyOperation> operations)
     {
@@ -186,8 +190,8 @@ internal static class KeyHistory
     }
 
     /// <summary>
-    /// Links interchangeable operations of unknown outcome: deletes, and writes or appends of values that no client
-    /// saw.
+    /// Finds operations of unknown outcome that are interchangeable, and sets each one's <c>Twin</c> to the previous
+    /// one of its kind. Deletes are interchangeable, as are writes, or appends, of values that no client saw.
     /// </summary>
     private static List<KeyOperation> WithTwins(ValueTable values, List<KeyOperation> operations)
     {
@@ -226,8 +230,9 @@ internal static class KeyHistory
     }
 
     /// <summary>
-    /// Returns the longest list that was read, if the key is append-only. Every state of the key must then be a prefix
-    /// of that list or longer than it.
+    /// Returns the longest list that any read of this key returned, or <c>Absent</c> if the key is also overwritten or
+    /// deleted. If the key is only appended to, each of its values must be a prefix of that list, or be longer than
+    /// that list.
     /// </summary>
     public static int LongestList(ValueTable values, List<KeyOperation> operations)
     {

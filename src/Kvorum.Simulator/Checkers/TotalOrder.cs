@@ -5,7 +5,9 @@ namespace Kvorum.Simulator;
 /// <summary>Whether an operation changed the state, as far as its steps and its response show.</summary>
 internal enum ChangeKind : byte
 {
-    /// <summary>A read, a failed comparison, or an operation without a known revision.</summary>
+    /// <summary>
+    /// No change is known: the operation is a read, its comparison failed, or its revision is unknown.
+    /// </summary>
     None = 0,
 
     /// <summary>The operation only deletes, so it changed the state only if a key existed.</summary>
@@ -15,7 +17,9 @@ internal enum ChangeKind : byte
     Sure = 2,
 }
 
-/// <summary>A history in the order of its revisions, and the checks that need no replay.</summary>
+/// <summary>
+/// A history of operations sorted by revision, with the checks that can be made without replaying the operations.
+/// </summary>
 internal sealed class TotalOrder
 {
     private readonly long[] _floors;
@@ -133,7 +137,8 @@ internal sealed class TotalOrder
     }
 
     /// <summary>
-    /// Reports a violation if there are more revisions that no response accounts for than writes of unknown outcome.
+    /// Counts the revisions that no response reported as its own change. Each must come from a write of unknown
+    /// outcome, so it is a violation if there are fewer such writes.
     /// </summary>
     public Verdict? FindLostRevision()
     {

@@ -1,8 +1,9 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Infers from reads at which revisions the operations of unknown outcome took effect. This only excludes choices that
-/// the replay would reject later, so that it rarely has to backtrack.
+/// Uses the results of reads to narrow down the revisions at which operations of unknown outcome can have taken effect.
+/// It rules out only choices that replaying the history would reject anyway. The purpose is that the replay rarely has
+/// to backtrack.
 /// </summary>
 internal sealed class TotalOrderHints
 {
@@ -68,10 +69,13 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// Determines for each key separately which operations of unknown outcome it requires. Returns a violation if no
-    /// choice explains a key's responses.
+    /// Determines, for each key separately, which operations of unknown outcome must have taken effect to explain the
+    /// responses for that key. Returns a violation if no combination of them explains the responses.
     /// </summary>
-    /// <param name="stepsMax">The search limit per key. A key that exceeds it is left to the replay.</param>
+    /// <param name="stepsMax">
+    /// The maximum number of search steps per key. A key that needs more is checked only by the later replay of the
+    /// history.
+    /// </param>
     public Verdict? FindUnexplainedKey(int stepsMax)
     {
         if (_order.Unknown.Length == 0)
@@ -103,7 +107,8 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// Matches the revisions that have no definite writer with operations of unknown outcome, before the replay starts.
+    /// Finds the revisions that no known write created, and sets up a matching between them and the operations of
+    /// unknown outcome. Called before the history is replayed.
     /// </summary>
     public GapMatching Match()
     {
@@ -131,8 +136,9 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// Lists the operations of unknown outcome that may have created a revision, likeliest first: those that a read or
-    /// a per-key search requires, then those that no client would have noticed (newest first), then the rest.
+    /// Lists the operations of unknown outcome that may have created a revision, most likely first. First come those
+    /// that must have taken effect, according to a read or to the search for a single key. Next come those whose effect
+    /// no client would have observed, newest first, and then the rest.
     /// </summary>
     /// <param name="next">The position of the first operation with this revision or a higher one.</param>
     /// <param name="valueOf">Returns a key's value just before the revision.</param>
@@ -310,7 +316,8 @@ internal sealed class TotalOrderHints
     }
 
     /// <summary>
-    /// Bounds the revision of each append of unknown outcome by the revisions of its neighbours in a list.
+    /// Walks backwards through a list that a read returned. For each item whose append has an unknown outcome, it
+    /// derives a range of possible revisions from the revisions of the items before and after it.
     /// </summary>
     private void WalkList(int key, int list, long readAt)
     {
@@ -319,7 +326,8 @@ internal sealed class TotalOrderHints
         var between = new List<int>();
         for (; values.Length(list) > 0; list = values.Shorter(list))
         {
-            // Stop at a prefix that an earlier walk has covered, unless appends still wait for their lower bound.
+            // Stop if an earlier call has already processed this prefix of the list, unless the appends in 'between'
+            // still need a lower bound for their revisions.
             var isFirstVisit = _walked.Add((key, list));
             if (!isFirstVisit && between.Count == 0)
             {

@@ -3,18 +3,21 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// V5: a joining learner that stays less than half an election timeout behind the leader is promoted, whether or not
-/// writes go on (thesis §4.2.1).
+/// Checks invariant V5: a joining learner must be promoted to voter if it keeps lagging the leader by less than half an
+/// election timeout, even while writes continue (thesis §4.2.1).
 /// </summary>
 internal sealed class LearnerPromotion(SimSettings settings) : WorldObserver
 {
     /// <summary>
-    /// For each pair of leader and learner, the leader's last log index at each tick since the learner began to keep
-    /// up.
+    /// For each pair of leader and learner, a list of the leader's last log index at every tick. The list covers the
+    /// period during which the learner has kept up without interruption.
     /// </summary>
     private readonly Dictionary<(int Leader, NodeId Learner), (Term Term, List<LogIndex> Ends)> _streaks = [];
 
-    /// <summary>The time allowed for a promotion: the current catch-up round plus the required rounds.</summary>
+    /// <summary>
+    /// The ticks within which the learner must be promoted. They allow for the catch-up round in progress, plus the
+    /// <c>PromotionRounds</c> that the leader requires.
+    /// </summary>
     private int TicksMax => (RaftNode.PromotionRounds + 1) * (settings.ElectionTicks + settings.HeartbeatTicks);
 
     public override void Stepped(int node, RaftNode raft, Input input, Effects effects)

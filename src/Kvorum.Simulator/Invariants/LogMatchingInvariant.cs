@@ -10,7 +10,10 @@ internal sealed class LogMatchingInvariant
 {
     private readonly Dictionary<ulong, ulong> _chains = new() { [0] = 0 };
 
-    /// <summary>Records an entry's prefix hash, or compares it with the hash recorded earlier.</summary>
+    /// <summary>
+    /// Records the hash of the log up to and including an entry. If a hash is already recorded for that term and index,
+    /// checks that the two are equal.
+    /// </summary>
     /// <returns>A description of the violation, or null.</returns>
     public string? Add(int node, EntryId id, ulong chain)
     {

@@ -23,8 +23,8 @@ internal sealed class NodeRecord
     public bool IsDamaged { get; private set; }
 
     /// <summary>
-    /// Whether the disk was damaged only once and in one location. The node must then detect any loss of log data that
-    /// was synced before its newest write.
+    /// Whether faults have damaged the disk only once, and in one location. In that case the node is required to detect
+    /// the loss of any log data that had been synced before its latest write.
     /// </summary>
     public bool IsDamagedOnce { get; private set; }
 
@@ -56,8 +56,8 @@ internal sealed class NodeRecord
     public Membership Membership => _memberships[^1].Membership;
 
     /// <summary>
-    /// The membership that the replica was using at the last comparison with the newest membership in its log
-    /// (<see cref="Expected"/>). The comparison is repeated only when either changes.
+    /// The membership that the replica was using when it was last checked against <see cref="Expected"/>, the newest
+    /// membership in its log. The check is repeated only when one of the two changes.
     /// </summary>
     public Membership? Seen { get; set; }
 
@@ -132,8 +132,9 @@ internal sealed class NodeRecord
     }
 
     /// <summary>
-    /// Returns the end of the log prefix that must survive a restart, and discards the unsynced writes. A write in
-    /// flight when the process ended may have replaced the entries after that prefix.
+    /// Returns the index and hash of the last log entry that must survive a restart, and forgets the unsynced writes.
+    /// Later entries need not survive, because a write that was in flight when the process ended may have overwritten
+    /// them.
     /// </summary>
     /// <param name="withoutNewest">Whether to exclude the entries of the most recent sync.</param>
     public (LogIndex Index, ulong Chain) SurelySynced(bool withoutNewest)

@@ -84,8 +84,8 @@ internal sealed class QuotaInvariants(CoverageCounters coverage) : WorldObserver
     {
         coverage.ReachIf(true, $"quota.refused.{excess.Resource}".ToLowerInvariant());
 
-        // The refusal must name the limit in force, and the command must be large enough to exceed it. A command cannot
-        // add more bytes, keys or leases than its payload has bytes.
+        // The refusal must report the current limit, and the command must be large enough to exceed that limit. The
+        // payload's length is an upper bound on the number of bytes, keys or leases that a command can add.
         if (LimitOf(entry.Index, excess.Resource, excess.Subject) != excess.Limit
             || excess.Use + entry.Payload.Length <= excess.Limit)
         {
@@ -94,7 +94,8 @@ internal sealed class QuotaInvariants(CoverageCounters coverage) : WorldObserver
     }
 
     /// <param name="mayJump">
-    /// Whether the limits changed or the state was replaced since the last check, so that usage may exceed a limit.
+    /// True if the quotas changed or the state machine was reloaded since the last check. Usage is then allowed to
+    /// exceed a limit.
     /// </param>
     private void Check(int node, bool mayJump)
     {

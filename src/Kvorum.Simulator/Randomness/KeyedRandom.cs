@@ -28,7 +28,10 @@ public enum RandomStreamId : byte
 /// </summary>
 public readonly record struct KeyedRandom(ulong Seed)
 {
-    /// <summary>64 random bits for the <paramref name="counter"/>-th draw of an entity.</summary>
+    /// <summary>
+    /// Returns 64 random bits, which depend only on the seed and the three arguments. The <paramref name="counter"/>
+    /// distinguishes successive values for the same entity.
+    /// </summary>
     public ulong Bits(RandomStreamId stream, ulong entity, ulong counter)
     {
         var state = Mix(Seed + 0x9E3779B97F4A7C15UL * ((ulong)stream + 1));

@@ -121,7 +121,9 @@ internal static class FaultDescriptions
         };
     }
 
-    /// <summary>Describes the links that stay cut between a node and the healed majority.</summary>
+    /// <summary>
+    /// Describes the links between a node and the majority that remain cut after the majority's faults have ended.
+    /// </summary>
     public static IEnumerable<RecordedFault> OfLeftBroken(
         int node, IReadOnlyList<int> majority, bool isMute, bool isDeaf)
     {

@@ -42,8 +42,9 @@ internal sealed class LeaderFaults(SimWorld world, SimNode[] nodes, SimNetwork n
     }
 
     /// <summary>
-    /// Isolates the leader from its peers for a while. Bits of the fault's amount decide whether clients reach only
-    /// that leader, whether the peers take snapshots just before it returns, and whether its successor then crashes.
+    /// Isolates the leader from its peers for a while. Three bits of <c>fault.Amount</c> select variations: whether
+    /// clients can reach only the isolated leader, whether the peers take snapshots just before the isolation ends, and
+    /// whether the new leader then crashes.
     /// </summary>
     private void CutLeader(Fault fault)
     {

@@ -102,7 +102,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
     {
         if (fault.Amount >= 1_000)
         {
-            // Stop the node first so that it falls behind. The kill may then interrupt a snapshot transfer.
+            // Take the node down first, so that it falls behind and may need a snapshot from the leader. The planned
+            // kill can then interrupt that snapshot's transfer.
             End(node, fault.Duration, keeps: null);
         }
 
@@ -111,7 +112,10 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
             fault.Amount < 100 ? "wal" : "snap", (int)(fault.Amount / 100 % 10), (int)(fault.Amount % 100));
     }
 
-    /// <summary>Creates a random sequence for one fault, so that removing the fault changes no other draw.</summary>
+    /// <summary>
+    /// Creates a separate random sequence for one fault, so that removing the fault from the plan does not change any
+    /// other random value.
+    /// </summary>
     private RandomSequence RngOf(Fault fault) => new(world.Rng, RandomStreamId.Fault, (ulong)fault.Number);
 
     private void Pause(SimNode node, Fault fault)
@@ -120,7 +124,7 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         node.PausedUntil = Math.Max(node.PausedUntil, world.Now + fault.Duration);
         if (fault.Amount % 2 == 0)
         {
-            // Make the node's clock stand still during the pause, by winding it back when the pause ends. This happens
+            // Simulate a clock that stops during the pause: when the pause ends, set the node's clock back. This runs
             // before any event that was waiting for the node to resume.
             driver.After(fault.Duration, () => node.Clock.StoodStillSince(began));
         }
@@ -153,7 +157,8 @@ internal sealed class ProcessFaults(SimWorld world, SimSettings settings, SimNod
         {
             if (node.HasLatentDamage)
             {
-                // Skip the power loss: undetected disk damage would show just as all nodes lose their volatile state.
+                // Skip the power loss. This node may have undetected disk damage, and could lose data in the restart at
+                // the same moment as all nodes lose their unsynced state.
                 return;
             }
         }

@@ -39,7 +39,8 @@ internal static class SafeHalt
     }
 
     /// <returns>
-    /// Null if there is no leader and every non-voting node reports a reason; otherwise the violation.
+    /// Null if the cluster has halted safely: no node is the leader, and every node that does not vote reports why.
+    /// Otherwise, a description of the violation.
     /// </returns>
     public static string? Check(IReadOnlyList<SimNode> nodes)
     {

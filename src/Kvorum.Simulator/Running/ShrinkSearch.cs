@@ -39,10 +39,16 @@ internal sealed class ShrinkSearch(
         }
     }
 
-    /// <summary>Adopts the candidate if it violates the same invariant.</summary>
+    /// <summary>
+    /// Runs the candidate plan, and makes it the new <c>Best</c> if it violates the same invariant as the original
+    /// failure.
+    /// </summary>
     public bool Try(SimPlan candidate) => First([candidate]) == 0;
 
-    /// <summary>Adopts the first candidate that violates the same invariant.</summary>
+    /// <summary>
+    /// Runs the candidate plans. The first one that violates the same invariant as the original failure becomes the new
+    /// <c>Best</c>.
+    /// </summary>
     /// <returns>The candidate's index; −1 if there is none.</returns>
     public int First(IReadOnlyList<SimPlan> candidates)
     {

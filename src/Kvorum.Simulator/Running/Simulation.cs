@@ -4,9 +4,11 @@ namespace Kvorum.Simulator;
 /// <remarks>Runs may execute in parallel. Each uses only its calling thread and shares no state with others.</remarks>
 public static class Simulation
 {
-    /// <summary>Draws swarm settings, faults and operations from a seed.</summary>
-    /// <param name="voters">The initial number of voters; null to draw it from the seed.</param>
-    /// <param name="rate">Client operations per simulated second; null to draw the rate from the seed.</param>
+    /// <summary>
+    /// Generates a plan from a seed: randomized settings (as in swarm testing), faults and client operations.
+    /// </summary>
+    /// <param name="voters">The initial number of voters; null to derive it from the seed.</param>
+    /// <param name="rate">Client operations per simulated second; null to derive the rate from the seed.</param>
     public static SimPlan Plan(ulong seed, int? voters = null, int? rate = null)
     {
         var drawn = SwarmSettings.Draw(seed);
@@ -17,15 +19,17 @@ public static class Simulation
         });
     }
 
-    /// <summary>Draws faults and operations for settings that are given.</summary>
+    /// <summary>
+    /// Creates a plan with the given settings, and generates its faults and operations from the seed.
+    /// </summary>
     public static SimPlan Plan(ulong seed, SimSettings settings) =>
         new(seed, settings, FaultPlan.Draw(seed, settings), Workload.Draw(seed, settings));
 
     /// <summary>
-    /// Runs a plan to its end or first violation. The phases are safety, liveness, convergence, full restart and
-    /// history checks.
+    /// Runs a plan to its end, or until an invariant is violated. A run has five phases, in this order: safety,
+    /// liveness, convergence, a restart of all nodes, and the checks of the operation history.
     /// </summary>
-    /// <param name="trace">Called with one line per event when given; does not change the run.</param>
+    /// <param name="trace">If not null, receives one line of text per event. Tracing does not affect the run.</param>
     public static SimResult Run(SimPlan plan, Action<string>? trace = null) =>
         new SimRun(plan, [], trace).Run();
 

@@ -3,8 +3,9 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Runs a process's workers as simulation events, each after a random delay. A simulated sync itself takes no time, so
-/// the log worker is delayed by the duration of a sync beforehand. Otherwise its writes would become durable too early.
+/// Runs a process's worker threads as simulation events, each after a random delay. A simulated disk sync completes
+/// instantly, so the log worker is delayed by the duration of a sync before it runs. Otherwise log writes would become
+/// durable too early.
 /// </summary>
 internal sealed class SimExecutor(SimProcess process) : IExecutor
 {
@@ -67,8 +68,8 @@ internal sealed class SimExecutor(SimProcess process) : IExecutor
             var speed = Process.Node.Speed;
             if (_isLog && speed.HasSlowDisk && Process.IsOpen)
             {
-                // The simulated sync delay passes before the worker runs. Start the node's sync latency timer now, so
-                // that the node measures that delay.
+                // The simulator models a slow sync by delaying the log worker's next run. Start the node's sync latency
+                // timer now, so that its measurement includes that delay.
                 _sync = Process.Kvorum.Syncs;
                 _sync.Begin();
             }
@@ -163,7 +164,7 @@ internal abstract class ProcessEvent(SimProcess process) : SimEvent
     protected abstract void Execute();
 }
 
-/// <summary>Draws a node's scheduling, sync and apply delays.</summary>
+/// <summary>Generates a node's random delays for thread scheduling, disk syncs and applying entries.</summary>
 internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int nodeSlot)
 {
     private const long SlowSyncMax = 5_000_000;
@@ -200,7 +201,8 @@ internal sealed class NodeSpeed(SimWorld world, SimSettings settings, int nodeSl
     public long Wake() => 1 + _rng.Below(20);
 
     /// <summary>
-    /// Draws the delay before a run of the apply worker, which models slow computation or a stalled storage engine.
+    /// Returns a random delay before the apply worker's next run. It models slow computation or a stalled storage
+    /// engine.
     /// </summary>
     public long Apply() => Wake() + (HasSlowSyncs && settings.ApplyDelayMean > 0
         ? Math.Min(SlowSyncMax, _rng.Exponential(settings.ApplyDelayMean))

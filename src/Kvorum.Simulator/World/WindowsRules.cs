@@ -81,7 +81,7 @@ internal sealed class WindowsRules(IDisk disk) : IDisk
         }
         catch (IOException)
         {
-            // Closing a file reports no errors, so the file just stays undeleted.
+            // Ignore the failed delete, because closing a file must not throw. The file remains on the disk.
         }
     }
 

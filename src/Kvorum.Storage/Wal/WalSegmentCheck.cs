@@ -9,7 +9,8 @@ namespace Kvorum.Storage;
 internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
 {
     /// <summary>
-    /// Limits the bytes checksummed in the search after an invalid record, as a multiple of the segment's size.
+    /// After an invalid record, the rest of the segment is searched for valid records. That search checksums at most
+    /// this many times the segment's size.
     /// </summary>
     private const int SearchFactorMax = 4;
 
@@ -34,8 +35,13 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
         }
     }
 
-    /// <summary>Advances the scan over the intact records, up to the first invalid one or the seal.</summary>
-    /// <exception cref="WalCorruptException">An intact record is not linked to its predecessor.</exception>
+    /// <summary>
+    /// Advances the scan over the intact records, up to the first invalid record or the <c>Sealed</c> record that ends
+    /// the segment.
+    /// </summary>
+    /// <exception cref="WalCorruptException">
+    /// An intact record's <c>Previous</c> checksum does not match the record before it.
+    /// </exception>
     public void Walk()
     {
         while (scan.TryReadAt(scan.End, out var record) && scan.IsIntact(record))
@@ -76,8 +82,8 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
     }
 
     /// <summary>
-    /// Throws if a later record proves that the invalid bytes were once durable, and so are corruption rather than a
-    /// torn write.
+    /// Searches past the invalid bytes for a record that was written after those bytes had been synced, and throws if
+    /// it finds one. Such a record proves that the invalid bytes are corruption rather than a torn write.
     /// </summary>
     private void SearchForProof()
     {
@@ -85,7 +91,8 @@ internal sealed class WalSegmentCheck(WalScan scan, WalSegmentHeader? next)
         var budget = SearchFactorMax * scan.Segment.Size;
         for (var offset = scan.End + WalRecordHeader.Alignment; offset < written; offset += WalRecordHeader.Alignment)
         {
-            // Only the record's start must precede the last non-zero byte, since a record may end in zeros.
+            // 'written' is the end of the non-zero data. A record must start before it, but may extend beyond it,
+            // because a record may end in zeros.
             if (!scan.TryReadAt(offset, out var record) || record.Horizon <= scan.End)
             {
                 continue;

@@ -11,7 +11,7 @@ internal struct JsonScanner(RequestLimits limits)
     private bool _isInString;
     private bool _isEscaped;
 
-    /// <summary>Bytes scanned, up to the end of the object.</summary>
+    /// <summary>The number of bytes scanned so far. Bytes after the end of the JSON object are not counted.</summary>
     public int Length { get; private set; }
 
     /// <summary>Whether anything other than white space has been scanned.</summary>

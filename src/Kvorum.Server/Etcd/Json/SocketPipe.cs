@@ -7,7 +7,7 @@ using Kvorum.Server.Grpc;
 
 namespace Kvorum.Server.Etcd.Json;
 
-/// <summary>Messages as JSON over a WebSocket: each is one text message, in both directions.</summary>
+/// <summary>Carries a call's requests and responses over a WebSocket, each as one text message in JSON.</summary>
 internal sealed class SocketPipe(WebSocket socket, GrpcCall call, bool isStream) : BudgetedPipe(call, copies: 1)
 {
     private const int ReadBytes = 4096;
