@@ -54,8 +54,9 @@ internal static class CommandParser
     }
 
     /// <summary>
-    /// Whether a help option follows the program that 'lock' is to run, as in 'lock a pg_dump -h db'. That is an error,
-    /// because printing help would exit with 0 without running the program.
+    /// Whether a help option appears after the name of the program that 'lock' is to run, as in 'lock a pg_dump -h db'.
+    /// This is treated as an error, because otherwise Kvorum would print its help and exit with 0 without running the
+    /// program.
     /// </summary>
     private static bool HelpFollowsLockedProgram(ParseResult parsed)
     {
@@ -74,8 +75,8 @@ internal static class CommandParser
         var words = Words(parsed, typed).ToList();
         var refused = words.Where(word => check.Refuses(word.Text, RoleOf(command, word.Owner)));
 
-        // If there are surplus words, also look for an unknown option that was parsed as an argument. It is the likely
-        // cause, because it took the position of the real argument.
+        // If there are too many arguments, also look for an unknown option that was parsed as an argument. Such an
+        // option is the likely cause of the error, because it took the place of a real argument.
         var displacing = words.Where(word =>
             parsed.UnmatchedTokens.Count > 0 && word.Owner is Argument && check.Refuses(word.Text, ArgumentRole.Name));
         return refused.Concat(displacing).FirstOrDefault() switch
@@ -120,8 +121,9 @@ internal static class CommandParser
         : OptionTypos.RoleOf(command.Name, owner?.Name);
 
     /// <summary>
-    /// Finds a Boolean option with a non-Boolean value, such as --dry-run=no, which System.CommandLine would read as
-    /// --dry-run and the argument 'no'. --prefix is exempt, because --prefix=app/ then works as intended.
+    /// Finds a Boolean option that was given a non-Boolean value, such as --dry-run=no. System.CommandLine would read
+    /// that as --dry-run followed by the argument 'no'. --prefix is exempt, because reading --prefix=app/ in that way
+    /// does what the user intended.
     /// </summary>
     private static string? SwitchWithText(Command command, string[] typed) => typed.TakeWhile(word => word != "--")
         .Select(word => word.Split('=', 2))

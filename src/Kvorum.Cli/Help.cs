@@ -232,7 +232,9 @@ internal static partial class Help
     /// <summary>Whether a command can run by itself, as opposed to only grouping subcommands.</summary>
     public static bool IsRunnable(Command command) => command.Subcommands.Count == 0 || command.Action is not null;
 
-    /// <summary>The examples that use a command; for a group, one for each subcommand.</summary>
+    /// <summary>
+    /// Returns the help examples that use a command. For a command group, returns one example per subcommand.
+    /// </summary>
     public static string[] ExamplesOf(Command command) => IsRunnable(command)
         ? [.. Separator().Split(Examples)
             .Where(example => $"{example} ".Contains($"{PathOf(command)} ", StringComparison.Ordinal))

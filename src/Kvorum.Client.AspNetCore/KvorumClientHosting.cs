@@ -16,7 +16,7 @@ public static class KvorumClientHosting
     /// <summary>The default key prefix of the cache.</summary>
     public const string DefaultCacheName = "cache";
 
-    /// <summary>Matches the default of Microsoft's database-backed caches.</summary>
+    /// <summary>The same default sliding expiration as in Microsoft's database-backed caches.</summary>
     private static readonly TimeSpan DefaultSlidingExpiration = TimeSpan.FromMinutes(20);
 
     /// <summary>
@@ -31,8 +31,8 @@ public static class KvorumClientHosting
         services.AddKvorumClient(ClusterAddress.Parse(endpoints));
 
     /// <summary>
-    /// Registers a singleton client with these options. Invalid options make the host fail at startup, unless another
-    /// registration of the client takes precedence.
+    /// Registers a singleton client with these options. If the options are invalid, the host fails at startup. They are
+    /// not validated if the host uses a client from another registration instead.
     /// </summary>
     public static IServiceCollection AddKvorumClient(this IServiceCollection services, KvorumClientOptions options)
     {
@@ -72,9 +72,9 @@ public static class KvorumClientHosting
     }
 
     /// <summary>
-    /// Registers an <see cref="IDistributedCache"/> that uses the client of <c>AddKvorumClient</c>. Every write is
-    /// synced on a majority and stays in the history until compaction, so the cache suits small, durable items and not
-    /// whole pages.
+    /// Registers an <see cref="IDistributedCache"/> that uses the client registered by <c>AddKvorumClient</c>. Every
+    /// write is synced to disk on a majority of nodes, and stays in the history until compaction. The cache therefore
+    /// suits small items that must be durable, not whole web pages.
     /// </summary>
     /// <param name="name">Entries are stored under <c>name/</c>, which nothing else may use.</param>
     /// <param name="defaultSlidingExpiration">

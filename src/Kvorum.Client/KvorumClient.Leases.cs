@@ -7,8 +7,8 @@ namespace Kvorum.Client;
 public sealed partial class KvorumClient
 {
     /// <summary>
-    /// After the cluster has refused a put with a TTL as unsupported, the client grants a separate lease for each such
-    /// put. It tries the single request again after this interval.
+    /// How long the client waits before it again tries to send a put with a TTL as a single request, after the cluster
+    /// has refused one as unsupported. In the meantime, it grants a separate lease for each such put.
     /// </summary>
     private static readonly TimeSpan TtlProbeInterval = TimeSpan.FromMinutes(1);
 
@@ -143,7 +143,8 @@ public sealed partial class KvorumClient
         {
             var done = await CommitAsync(put, options, cancel).ConfigureAwait(false);
 
-            // Find the key's previous lease. The response to a retried transaction may lack the results of its steps.
+            // Get the key's previous lease from the result of the first step. That result may be missing if the
+            // transaction was retried, and then no lease is revoked.
             var left = done.Steps is [{ Item: { } old }, ..] ? old.LeaseId : 0;
             await RevokeDetachedLeaseAsync(key, left, cancel).ConfigureAwait(false);
             return done.Revision;

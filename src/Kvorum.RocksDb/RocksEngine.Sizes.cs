@@ -12,27 +12,33 @@ public sealed partial class RocksEngine
     private const int CountedRowsMax = 4_096;
 
     /// <summary>
-    /// Scanning this many work list entries with stored sizes costs about as much as reading one row.
+    /// The relative cost of reading a row to find its size. It equals the cost of scanning this many entries in the
+    /// list of obsolete history rows (<c>WorkEntry</c>), if those entries store the size themselves.
     /// </summary>
     private const int EntriesPerRead = 8;
 
     private bool _mayStoreSizes;
 
-    /// <summary>Whether the initial count has finished. Until then, <see cref="_sizes"/> is incomplete.</summary>
+    /// <summary>
+    /// Whether the sizes of all existing rows have been added up. Until then, <see cref="_sizes"/> is incomplete.
+    /// </summary>
     private volatile bool _isCounted;
 
     private long _freeBytes = long.MaxValue;
     private DataSizes _sizes;
     private DataSizes _stagedSizes;
 
-    /// <summary>The state that is being counted, and the key at which the count continues.</summary>
+    /// <summary>
+    /// While the sizes of existing rows are being added up, the database state being scanned and the key at which the
+    /// scan continues.
+    /// </summary>
     private (PublishedRocksState Published, byte[] Next)? _count;
 
     private long _bytesGoal = long.MaxValue;
 
     /// <summary>
-    /// The bytes of history dropped since disk space was last reclaimed. It starts very high, because an earlier
-    /// process may have left any amount unreclaimed.
+    /// The bytes of history dropped since disk space was last reclaimed. The initial value is very high, because any
+    /// amount may have been left unreclaimed before the last restart.
     /// </summary>
     private long _droppedBytes = long.MaxValue / 2;
 
@@ -101,9 +107,10 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// Runs one step of the initial count, which sums the sizes of rows written before sizes were stored.
+    /// Adds the next batch of rows to the size totals. This one-off scan is needed for a database that was written
+    /// without stored totals.
     /// </summary>
-    /// <returns>Whether more are left.</returns>
+    /// <returns>Whether more rows remain to be counted.</returns>
     private bool CountSlice()
     {
         if (_isCounted || !_mayStoreSizes)
@@ -150,17 +157,18 @@ public sealed partial class RocksEngine
     }
 
     /// <summary>
-    /// Whether to start a full RocksDB compaction to reclaim disk space. It rewrites all data, so it normally waits
-    /// until the dropped history amounts to an eighth of the data, and the files have reached 1.5 times the size limit.
-    /// The factor is 0.5 if the files are mostly waste, which makes them cheap to compact, and 1 if the disk is nearly
-    /// full. A store whose live data exceeds its quota compacts after any drop, since it accepts no writes and cannot
-    /// wait. Many deletion markers also trigger a compaction.
+    /// Whether to start a full RocksDB compaction to reclaim disk space. Because it rewrites all data, it normally
+    /// starts only when the dropped history amounts to an eighth of the data and the files have reached 1.5 times the
+    /// size limit. That factor of 1.5 falls to 0.5 if the files are mostly garbage, which makes them cheap to compact,
+    /// and to 1 if the disk is nearly full. If the live data exceeds the quota, a compaction starts whenever any
+    /// history has been dropped, because such a store accepts no writes and cannot wait. A large number of tombstones
+    /// also triggers a compaction.
     /// </summary>
     /// <param name="isDropping">Whether maintenance is about to drop more rows.</param>
     private bool IsReclaimDue(bool isDropping)
     {
-        // Compact to remove deletion markers only if the disk can hold a second copy of the data, because a running
-        // backup may prevent the old files from being freed.
+        // Compact to remove tombstones only if the disk can hold a second copy of the data, because a running backup
+        // may prevent the old files from being freed.
         if (!isDropping && _reclaimer.HasManyMarkers(_isCounted ? _sizes.Total : BytesUsed))
         {
             var needed = RequiredFreeBytes + BytesUsed;
@@ -183,16 +191,16 @@ public sealed partial class RocksEngine
             || (_isCounted && _droppedBytes >= _sizes.Total / 8 && !_reclaimer.IsBusy
                 && weighted > Volatile.Read(ref _bytesGoal));
 
-        // A compaction that fills the disk stops the node, so check that its output fits. That size is unknown until
-        // the rows are counted.
+        // A RocksDB compaction that fills the disk stops the node, so check that there is room for its output. Skip
+        // this check until the rows have been counted, because the output's size is unknown before then.
         return isDue && (!_isCounted || Math.Min(free, DiskSpace.Of(_path).FreeBytes)
             >= Math.Min(DataBytes, MergedBytesMax) + Volatile.Read(ref _bufferedBytes));
     }
 
     /// <summary>
-    /// Chooses the compression for new files of the last level. They use LZ4 while the uncompressed data is below a
-    /// quarter of its limit. Beyond that they use Zstandard until a restart, so that a store near the threshold does
-    /// not switch back and forth.
+    /// Chooses the compression for new files in RocksDB's last level. LZ4 is used while the uncompressed data is below
+    /// a quarter of the size limit. Once the data exceeds that, Zstandard is used until the next restart, so that a
+    /// store near the threshold does not switch back and forth.
     /// </summary>
     private void ChooseCompression()
     {

@@ -3,16 +3,16 @@ using Kvorum.Kv;
 namespace Kvorum.RocksDb;
 
 /// <summary>
-/// The caches that speed up scans and counts. The writer reports every created and deleted key to them, and a snapshot
-/// load replaces them.
+/// The caches that speed up range scans and key counts. The engine's writer reports every created and deleted key to
+/// them. They are replaced by new ones when a snapshot is loaded.
 /// </summary>
 internal sealed class ScanCaches(long revision)
 {
     private const int DeletesPerProbe = 1_024;
 
     /// <summary>
-    /// For the newest and history tables, the ranges of stored keys that hold only RocksDB deletion markers. Each
-    /// records the <see cref="PublishedRocksState.Number"/> since which it is empty.
+    /// The ranges of RocksDB keys that contain only tombstones, for the table of latest versions and for the history
+    /// table. Each range records the <see cref="PublishedRocksState.Number"/> from which it has had no live keys.
     /// </summary>
     private readonly DeletedRanges _newestMarkers = new(), _historyMarkers = new();
 
@@ -22,13 +22,14 @@ internal sealed class ScanCaches(long revision)
     public KeyCounter Counter { get; } = new(revision);
 
     /// <summary>
-    /// Ranges of deleted keys whose history may still be stored, each with the revision since which it is empty.
+    /// Key ranges that contain only deleted keys, whose history may still be stored. Each range records the revision
+    /// since which it has had no live keys.
     /// </summary>
     public DeletedRanges DeletedKeys { get; } = new();
 
     public DeletedRanges MarkersOf(Table table) => table is Table.Newest ? _newestMarkers : _historyMarkers;
 
-    /// <param name="storedKey">The stored key of the newest row.</param>
+    /// <param name="storedKey">The created key's RocksDB key, with its prefix, in the table of latest versions.</param>
     public void OnCreated(byte[] storedKey, long revision)
     {
         Counter.Record(storedKey.AsSpan(Keys.PrefixBytes), revision, isCreated: true);
@@ -47,8 +48,8 @@ internal sealed class ScanCaches(long revision)
     }
 
     /// <summary>
-    /// After many deletes, scans from the lowest deleted key, which caches the run of deletion markers there. A later
-    /// request then need not step over them.
+    /// After many deletes, scans forward from the lowest deleted key, so that the range of RocksDB tombstones there is
+    /// cached. Later requests can then skip that range instead of iterating over each tombstone.
     /// </summary>
     public void Probe(PublishedRocksState published)
     {

@@ -202,8 +202,8 @@ internal static partial class Log
     public static partial void MirrorFailed(this ILogger logger, Exception error, string target);
 
     /// <summary>
-    /// Logged in addition to event 2870 when the self-check fails, because alerts written for release 0.4 match this
-    /// id.
+    /// Logged when the self-check fails, in addition to the general event 2870. It is kept because alerts that were
+    /// written for release 0.4 match this event's id, 2862.
     /// </summary>
     [LoggerMessage(2862, LogLevel.Error, "The self-check failed unexpectedly.")]
     public static partial void SelfCheckFailed(this ILogger logger, Exception error);

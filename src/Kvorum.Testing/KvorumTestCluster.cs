@@ -72,7 +72,8 @@ public sealed class KvorumTestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts a cluster that keeps its leader on an overloaded machine, and completes when it serves requests.
+    /// Starts a cluster that is tuned to avoid leader changes even on an overloaded machine. Completes when the cluster
+    /// serves requests.
     /// </summary>
     /// <remarks>
     /// A connected node may be silent for 15 s longer than the election timeout, and leadership does not move for

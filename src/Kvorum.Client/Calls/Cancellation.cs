@@ -1,15 +1,16 @@
 namespace Kvorum.Client;
 
 /// <summary>
-/// Helpers for cancellation. Calls run on linked tokens, but a caller expects its own token in the exception.
+/// Helpers for cancellation. Calls use linked tokens internally, but callers expect an
+/// <c>OperationCanceledException</c> to carry the token that they passed in.
 /// </summary>
 internal static class Cancellation
 {
-    /// <summary>Whether the caller cancelled, and the exception carries another token.</summary>
+    /// <summary>Whether the caller's token was cancelled but the exception carries a different token.</summary>
     public static bool Hides(this OperationCanceledException error, CancellationToken caller) =>
         caller.IsCancellationRequested && error.CancellationToken != caller;
 
-    /// <summary>An exception of the same type with the caller's token.</summary>
+    /// <summary>Creates a cancellation exception of the same type that carries the caller's token.</summary>
     public static OperationCanceledException With(this OperationCanceledException error, CancellationToken caller) =>
         error is TaskCanceledException
             ? new TaskCanceledException(error.Message, error, caller)

@@ -27,7 +27,9 @@ public sealed class DeadLetter<T>
     /// </exception>
     public T Value => _failure is null ? _value! : throw _failure; // _value is set unless decoding failed.
 
-    /// <summary>How often the item was attempted; null if a consumer of release 0.4 made it a dead letter.</summary>
+    /// <summary>
+    /// The number of attempts to process the item; null if a consumer running release 0.4 moved it to the dead letters.
+    /// </summary>
     public long? Attempts => QueueId.DeadAttemptsOf(Key.Span);
 
     internal KeyValue Stored { get; }

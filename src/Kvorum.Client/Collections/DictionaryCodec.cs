@@ -40,7 +40,10 @@ internal sealed class DictionaryCodec<TValue>
         return Encode($"{Name}/{key}", nameof(key));
     }
 
-    /// <summary>Returns the dictionary's key, or a hexadecimal form if its bytes are not UTF-8.</summary>
+    /// <summary>
+    /// Converts a full key in the cluster back to the dictionary key. If its bytes are not valid UTF-8, returns U+FFFD
+    /// followed by the bytes in hexadecimal.
+    /// </summary>
     public string NameOf(Bytes key, out bool isForeign)
     {
         var own = key.Span[_prefix.Length..];

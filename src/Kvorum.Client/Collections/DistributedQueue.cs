@@ -35,8 +35,8 @@ public sealed class DistributedQueue<T>
 
     /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     /// <param name="ttl">
-    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
-    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
+    /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
+    /// to <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     [RequiresUnreferencedCode(JsonReflection.Reason)]
     [RequiresDynamicCode(JsonReflection.Reason)]
@@ -48,8 +48,8 @@ public sealed class DistributedQueue<T>
     /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     /// <param name="type">Source-generated JSON metadata, for trimmed and AOT applications.</param>
     /// <param name="ttl">
-    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
-    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
+    /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
+    /// to <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     public DistributedQueue(KvorumClient client, string name, JsonTypeInfo<T> type, TimeSpan? ttl = null)
         : this(client, name, new JsonValueSerializer<T>(type), ttl)
@@ -59,8 +59,8 @@ public sealed class DistributedQueue<T>
     /// <param name="name">Items are stored under <c>NAME/</c>, which nothing else may use.</param>
     /// <param name="serializer">Converts values to and from bytes.</param>
     /// <param name="ttl">
-    /// How long a failed consumer keeps a taken item before it returns to the queue. Default
-    /// <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
+    /// How long an item stays reserved for a consumer that has failed, before the item returns to the queue. Defaults
+    /// to <see cref="DistributedLock.DefaultTtl"/>; rounded up to whole seconds.
     /// </param>
     public DistributedQueue(KvorumClient client, string name, IValueSerializer<T> serializer, TimeSpan? ttl = null)
     {
@@ -76,8 +76,8 @@ public sealed class DistributedQueue<T>
     }
 
     /// <summary>
-    /// After this many attempts, this consumer makes an item a dead letter. An attempt also counts if its consumer
-    /// crashes or cannot deserialize the item. At least 1; null for no limit.
+    /// The number of attempts after which this consumer moves an item to the dead letters. An attempt also counts if
+    /// the consumer that made it crashed or could not deserialize the item. At least 1; null for no limit.
     /// </summary>
     public int? AttemptsMax
     {
@@ -91,8 +91,9 @@ public sealed class DistributedQueue<T>
 
     /// <summary>
     /// A token that signals the application's shutdown, such as <c>IHostApplicationLifetime.ApplicationStopping</c>.
-    /// After it has fired, disposing a taken item returns the item to the queue at once, without counting the attempt.
-    /// The attempt is also not counted if the client is then disposed before the item.
+    /// Once it is cancelled, disposing a taken item returns the item to the queue at once, and does not count as a
+    /// failed attempt. No failed attempt is counted either if, during the shutdown, the client is disposed before the
+    /// item.
     /// </summary>
     public CancellationToken Stopping
     {
@@ -149,8 +150,9 @@ public sealed class DistributedQueue<T>
         _consumer.TakeAsync(_ttl, stop: CancellationToken.None, cancel);
 
     /// <summary>
-    /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> fires. It then waits for
-    /// the running handlers and returns. Outages, lost items and failing handlers are logged, and do not end it.
+    /// Runs a handler for each item, at least once, until the token or <see cref="Stopping"/> is cancelled. Then waits
+    /// for the running handlers and returns. Outages, lost item reservations and handler exceptions are logged, and
+    /// processing continues.
     /// </summary>
     /// <param name="handler">
     /// Processes one item. When the handler returns, the item is completed, unless the handler has already completed or
@@ -185,8 +187,8 @@ public sealed class DistributedQueue<T>
         }
     }
 
-    /// <summary>Atomically moves a dead letter to the end of this queue, where its attempts start again.</summary>
-    /// <returns>False if it was already requeued or deleted.</returns>
+    /// <summary>Atomically moves a dead letter to the end of this queue, and resets its count of attempts.</summary>
+    /// <returns>False if the dead letter had already been requeued or deleted.</returns>
     public async Task<bool> RequeueAsync(DeadLetter<T> letter, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(letter);

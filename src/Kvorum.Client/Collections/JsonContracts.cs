@@ -4,16 +4,20 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Kvorum.Client;
 
-/// <summary>Extends a caller's JSON contract with public fields and non-public setters.</summary>
+/// <summary>
+/// Extends a caller's JSON contract (<c>JsonTypeInfo</c>), so that it also serializes public fields and uses non-public
+/// setters.
+/// </summary>
 internal static class JsonContracts
 {
     /// <returns>The same contract if it cannot be extended.</returns>
     public static JsonTypeInfo<T> Extend<T>(JsonTypeInfo<T> given, Action<JsonSerializerOptions>? configure)
     {
-        // Keep a contract that the caller built or modified by hand, because its options would not recreate it.
+        // If the caller built or modified the contract by hand, return it unchanged. The extended contract is created
+        // from the serializer options, so it would lack the caller's changes.
         return given.Options.TypeInfoResolver is { } resolver
             && Try(() => given.Options.GetTypeInfo(typeof(T))) == given
-            // Fall back to a contract without fields, because a field's JSON name may clash with another member's.
+            // If including fields fails, try without them: a field's JSON name may clash with another member's.
             ? Try(() => Create(hasFields: true)) ?? Try(() => Create(hasFields: false)) ?? given
             : given;
 
@@ -34,7 +38,9 @@ internal static class JsonContracts
         }
     }
 
-    /// <returns>Null if the function throws, as it may when it runs code of the user's type.</returns>
+    /// <returns>
+    /// The function's result; null if it throws, which can happen when it calls code in the user's type.
+    /// </returns>
     public static T? Try<T>(Func<T?> function)
         where T : class
     {
@@ -58,23 +64,24 @@ internal static class JsonContracts
             }
             catch (Exception e) when (e is not InvalidOperationException)
             {
-                // The call only tests whether the context can deserialize. If it was generated for serialization only,
-                // the InvalidOperationException propagates and the contract is not extended. Other exceptions are
-                // irrelevant.
+                // This call only tests whether the source-generated context can deserialize. If the context was
+                // generated for serialization only, the call throws InvalidOperationException, which propagates so that
+                // the contract is not extended. Any other exception is ignored.
             }
         }
 
         foreach (var field in JsonMembers.AddedTo(type, given))
         {
-            field.IsRequired = false; // Releases up to 0.3 did not store fields.
+            field.IsRequired = false; // Values written by releases up to 0.3 have no fields.
             if (Try(() => given.GetTypeInfo(field.PropertyType)) is null)
             {
                 type.Properties.Remove(field);
             }
             else if (field.Set is { } set && JsonMembers.IsMarked(type, field))
             {
-                // Release 0.4 stored fields that are marked as not serialized, and set members contain them with
-                // default values. Reading such a default must not overwrite the field's initial value.
+                // This field is marked as not serialized, but release 0.4 stored such fields, and the stored elements
+                // of sets contain them with default values. When a default value is read, keep the field's initial
+                // value instead.
                 var none = JsonMembers.DefaultOf(field.PropertyType);
                 field.Set = (target, value) => set(target, Equals(value, none) ? field.Get?.Invoke(target) : value);
             }
@@ -84,8 +91,8 @@ internal static class JsonContracts
     }
 
     /// <summary>
-    /// Serializes a value that is declared as <c>object</c> without its fields, if their names clash with other
-    /// members.
+    /// Handles values that are declared as <c>object</c>. If the JSON names of a value's fields clash with those of its
+    /// other members, the value is serialized without its fields.
     /// </summary>
     private sealed class NameClashConverter(JsonSerializerOptions given) : WritingConverter<object>(
         (writer, value) => JsonSerializer.Serialize(writer, value, given.GetTypeInfo(value.GetType())))
@@ -93,8 +100,8 @@ internal static class JsonContracts
         private readonly JsonSerializerOptions _withFields = new(given) { IncludeFields = true };
 
         /// <summary>
-        /// Whether the converter applies. It is off while the contracts of the declared types are created, so that it
-        /// handles only types that are first seen at run time.
+        /// Whether the converter is enabled. It is disabled while the contracts for the statically declared types are
+        /// being created, so that it handles only the types that are first encountered at run time.
         /// </summary>
         public bool IsActive { get; set; }
 

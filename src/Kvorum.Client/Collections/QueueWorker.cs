@@ -7,8 +7,8 @@ namespace Kvorum.Client;
 /// Runs a handler for each item of a queue, and keeps running despite outages, lost reservations and failing handlers.
 /// </summary>
 /// <param name="take">
-/// Waits for an item and reserves it. The token cancels the wait. It also signals a graceful shutdown to the taken
-/// item, whose attempt is then not counted.
+/// Waits for an item and reserves it. Cancelling the token ends the wait. If an item has already been taken,
+/// cancellation signals a graceful shutdown, so that the attempt does not count as a failure of that item.
 /// </param>
 internal sealed class QueueWorker<T>(
     KvorumClient client, QueueKeys keys, Func<CancellationToken, Task<TakenItem<T>>> take,
@@ -23,14 +23,15 @@ internal sealed class QueueWorker<T>(
     private static readonly TimeSpan UnreadablePause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
-    /// 1 from a failed take until the next successful one, so that a persistent failure logs only one warning.
+    /// Set to 1 when taking an item fails, and back to 0 when it next succeeds, so that a persistent failure logs only
+    /// one warning.
     /// </summary>
     private int _isFailing;
 
     /// <summary>Runs until either token fires, and then waits for the running handlers.</summary>
     public async Task RunAsync(int concurrencyMax, CancellationToken stopping, CancellationToken cancel)
     {
-        Activity.Current = null; // Each job is a trace of its own.
+        Activity.Current = null; // Start a separate trace for each item.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, cancel);
         Task[] loops =
         [
@@ -109,11 +110,15 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    /// <summary>Completes a finished job. It tries once even during a stop, so that the job is not repeated.</summary>
+    /// <summary>
+    /// Completes an item whose handler has finished, retrying during outages. It makes one attempt even if the worker
+    /// is stopping, so that the item is not processed again.
+    /// </summary>
     private async Task CompleteAsync(TakenItem<T> taken, CancellationToken retries)
     {
-        // Do nothing if the handler has disposed the item or tried to complete it. If that try failed, completing it
-        // here would remove the item without running the handler's transaction steps.
+        // Do nothing if the handler has already disposed the item or tried to complete it. If the handler's attempt to
+        // complete it failed, completing it here would remove the item without running the transaction steps that the
+        // handler supplied.
         if (taken.IsSettled)
         {
             return;

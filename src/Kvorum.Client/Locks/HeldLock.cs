@@ -4,10 +4,10 @@ namespace Kvorum.Client;
 
 /// <summary>A lock that is held until it is disposed or lost. Thread-safe.</summary>
 /// <remarks>
-/// A holder that is paused for longer than its lease can resume and keep working while another holds the lock. To be
-/// safe, write Kvorum keys with <see cref="CommitAsync"/>, <see cref="PutAsync"/> or <see cref="DeleteAsync"/>, which
-/// the cluster refuses once the lock is lost. Send <see cref="Token"/> to external systems, and have them reject a
-/// token lower than the highest they have seen.
+/// If a holder is paused for longer than its lease lasts, it can resume and keep working while another client holds the
+/// lock. To be safe, write Kvorum keys with <see cref="CommitAsync"/>, <see cref="PutAsync"/> or
+/// <see cref="DeleteAsync"/>, which the cluster refuses once the lock is lost. Send <see cref="Token"/> to external
+/// systems, and have them reject a token lower than the highest they have seen.
 /// </remarks>
 public class HeldLock : IAsyncDisposable
 {
@@ -20,7 +20,9 @@ public class HeldLock : IAsyncDisposable
     private readonly Task _watching;
     private int _isDisposed;
 
-    /// <param name="isWatched">Whether to watch the key, so that its deletion counts as a loss.</param>
+    /// <param name="isWatched">
+    /// Whether to watch the lock's key, and treat the lock as lost if the key is deleted.
+    /// </param>
     internal HeldLock(KvorumClient client, LockOwnerKey ownerKey, bool isWatched = true)
     {
         _client = client;
@@ -38,10 +40,10 @@ public class HeldLock : IAsyncDisposable
     public long Token { get; }
 
     /// <summary>
-    /// Fires when the lock is lost or may be: its lease was not renewed in time by this machine's clock, or its key was
-    /// deleted. For a missed renewal, it fires before the cluster admits another holder, unless this process is paused.
-    /// It also fires before a release is sent, and when the cluster is restored or replaced. A callback may block,
-    /// throw, or release the lock.
+    /// Is cancelled when the lock is lost or may have been lost: either its lease was not renewed in time, by this
+    /// machine's clock, or its key was deleted. After a missed renewal, the token is cancelled before the cluster
+    /// admits another holder, unless this process is paused. It is also cancelled just before the lock is released, and
+    /// when the cluster is restored or replaced. Callbacks on the token may block, throw, or release the lock.
     /// </summary>
     public CancellationToken Lost => _lease.Lost;
 
@@ -53,14 +55,14 @@ public class HeldLock : IAsyncDisposable
     internal long LeaseId => _lease.Id;
 
     /// <summary>
-    /// Whether this holder has given up the lock although its key may still exist, so that a condition on the key
-    /// cannot detect the release.
+    /// Whether this holder has given up the lock while its key may still exist. In that state, a transaction's
+    /// condition on the key would wrongly report the lock as held.
     /// </summary>
     private protected virtual bool HasLeftKey => false;
 
     /// <summary>
-    /// Runs a transaction if the lock is still held at that revision. It may have 127 conditions, and 127 steps in each
-    /// branch.
+    /// Runs a transaction only if the lock is still held when the cluster applies it. The transaction may have up to
+    /// 127 conditions, and up to 127 steps in each branch.
     /// </summary>
     /// <exception cref="KvorumLockLostException">The lock is no longer held; neither branch ran.</exception>
     public async Task<TransactionResult> CommitAsync(
@@ -69,15 +71,16 @@ public class HeldLock : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(transaction);
         if (_lease.IsReplaced || HasLeftKey)
         {
-            // Do not rely on the key: a restore may have brought it back after the lock passed to another holder.
+            // Fail without checking the lock's key. Restoring the cluster from a backup may have brought the key back
+            // after the lock had passed to another holder.
             throw LostException();
         }
 
         var result = await _client.CommitAsync(transaction.OnlyWhile(IsHeld), options, cancel).ConfigureAwait(false);
         if (result.Succeeded || result.Steps.Count == 0)
         {
-            // A retry has no steps if the response was too large for the cluster to cache. The lock was held in that
-            // case, because the response for a lost lock is small.
+            // A retried transaction returns no step results if the original response was too large for the cluster to
+            // cache. In that case the lock must have been held, because the response for a lost lock is always small.
             return result;
         }
 

@@ -10,7 +10,8 @@ public sealed record KeyChanges(long Revision, IReadOnlyList<KeyChange> Changes)
 /// <summary>One change of a key.</summary>
 /// <param name="Current">The key after a put. After a delete, only the key and the delete's revision are set.</param>
 /// <param name="Previous">
-/// The key before the change; null unless it was requested, existed and is not compacted.
+/// The key before the change. Null if previous values were not requested, the key did not exist, or its previous
+/// version has been compacted.
 /// </param>
 /// <param name="IsDelete">Whether the key was deleted, either directly or together with its lease.</param>
 public sealed record KeyChange(KeyValue Current, KeyValue? Previous, bool IsDelete)

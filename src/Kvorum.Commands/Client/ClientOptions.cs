@@ -113,9 +113,9 @@ internal sealed class ClientOptions(bool logsIn = true)
     private RunningCluster? Nearby(ParseResult parsed) => UsesDefaultEndpoints(parsed) ? _nearby.Value : null;
 
     /// <summary>
-    /// Configures the client to explain connection failures, and to give up early if it can explain the failure of
-    /// every endpoint. It does not give up early if --timeout is given, or for a local 'kvorum up' cluster, whose nodes
-    /// may still be starting.
+    /// Configures the client to diagnose connection failures, and to give up early once every endpoint has failed for a
+    /// known reason. The client does not give up early if --timeout is given, or for a local 'kvorum up' cluster, whose
+    /// nodes may still be starting.
     /// </summary>
     private KvorumClientOptions WithDiagnosis(ParseResult parsed, KvorumClientOptions options) => options with
     {

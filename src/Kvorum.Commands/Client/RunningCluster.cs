@@ -26,7 +26,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     private static readonly TimeSpan StartWait = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// How long a command waits for a 'kvorum up' that was started at the same time to take its lock.
+    /// How long a command waits for 'kvorum up' to acquire its lock file, in case both were started at the same time.
     /// </summary>
     public static TimeSpan LockWait { get; } = TimeSpan.FromMilliseconds(500);
 
@@ -35,7 +35,8 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     /// Returns null if there is none.
     /// </summary>
     /// <param name="otherwise">
-    /// The default endpoint. If it accepts connections, there is no wait for an 'up' to take its lock.
+    /// The default endpoint. If it accepts connections and no 'kvorum up' is starting, the method returns at once,
+    /// instead of waiting briefly in case one is about to start.
     /// </param>
     public static RunningCluster? WaitForNearby(Uri otherwise)
     {
@@ -80,7 +81,7 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     {
         try
         {
-            // Open for writing too, so that the check fails with an access error for another user's cluster.
+            // Request write access too, so that a file of another user's cluster causes an access error.
             File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite).Dispose();
             return false;
         }
@@ -153,8 +154,8 @@ internal sealed partial record RunningCluster(int Pid, string Endpoints, string?
     }
 
     /// <summary>
-    /// Whether the current user owns the file. Commands send credentials to its URLs, so another user's file is
-    /// ignored.
+    /// Whether the current user owns the file. A file that belongs to another user must be ignored, because commands
+    /// send credentials to the URLs that it lists.
     /// </summary>
     private static bool IsOwn(string path)
     {

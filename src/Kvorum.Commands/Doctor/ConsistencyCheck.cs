@@ -16,7 +16,10 @@ internal sealed record ConsistencyResult(
     /// <summary>A result for each node that has a Redis mirror; null without --mirrors.</summary>
     public IReadOnlyList<MirrorResult>? Mirrors { get; init; }
 
-    /// <summary>Endpoints that did not respond and belong to no member, such as that of a replaced one.</summary>
+    /// <summary>
+    /// Endpoints that did not respond and do not belong to any current member, such as the endpoint of a replaced
+    /// member.
+    /// </summary>
     public IReadOnlyList<NodeReport> Ignored { get; init; } = [];
 
     public bool AreNodesEqual => State is not { IsEqual: false } && Keys is not { IsEqual: false };
@@ -36,7 +39,9 @@ internal sealed record ConsistencyResult(
 /// </summary>
 internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> endpoints, TimeSpan timeout)
 {
-    /// <summary>How long to poll for a log index that all nodes have reported.</summary>
+    /// <summary>
+    /// How long to poll the nodes in search of a log index at which all of them have reported a state hash.
+    /// </summary>
     public static readonly TimeSpan CommonIndexMax = TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -122,8 +127,8 @@ internal sealed class ConsistencyCheck(KvorumClient client, IReadOnlyList<Uri> e
             .Select(endpoint => NodeStatusQuery.AskAsync(client, endpoint, Left, cancel)));
 
     /// <summary>
-    /// Compares the key hashes at the lowest revision of any node. It retries if a concurrent compaction makes the
-    /// hashes incomparable.
+    /// Compares the nodes' key hashes at the highest revision that all nodes have reached. Retries if a concurrent
+    /// compaction makes the hashes incomparable.
     /// </summary>
     private async Task<(HashComparison? Keys, (string Node, string Why)? Problem)> CompareKeysAsync(
         NodeReport[] nodes, CancellationToken cancel)

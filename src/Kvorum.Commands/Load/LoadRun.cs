@@ -75,7 +75,8 @@ internal sealed class LoadRun(KvorumClient cluster, Stream file, string name, Lo
             {
                 _ when cancel.IsCancellationRequested => (ExitCode.Interrupted, "Interrupted."),
 
-                // Exit with Failed, because Unavailable means that nothing was changed, and some keys were written.
+                // Some keys were already written, so exit with Failed. The Unavailable exit code would promise that
+                // nothing was changed.
                 KvorumUnavailableException failure when writer.Written > 0 => (ExitCode.Failed, ErrorText.Of(failure)),
                 KvorumClientException failure => (ExitCode.Of(failure), ErrorText.Of(failure)),
                 BadExportException => (ExitCode.Failed, $"{name} has changed since it was checked: {e.Message}"),

@@ -34,7 +34,7 @@ internal sealed class LockOptions
         OptionText.Duration("--ttl", parsed.GetRequiredValue(_ttl), TtlMinMilliseconds, TtlMaxMilliseconds);
 
     /// <summary>Formats the line that announces a lock's holder or an election's leader.</summary>
-    /// <param name="value">What a leader proclaimed; null for a lock.</param>
+    /// <param name="value">The value that an election's leader proclaimed; null for a lock.</param>
     public static string Line(string format, Bytes key, long token, string? value) => format switch
     {
         OutputFormat.Json => OutputFormat.Line(

@@ -5,12 +5,15 @@ using Kvorum.Server;
 namespace Kvorum.Commands.Parsing;
 
 /// <summary>
-/// The kind of argument that a word fills. It decides whether a word that begins with a dash is accepted, or rejected
-/// as a mistyped option.
+/// The kind of positional argument that a command-line word is parsed as. This determines whether a word that begins
+/// with a dash is accepted, or rejected as a mistyped option.
 /// </summary>
 internal enum ArgumentRole
 {
-    /// <summary>A name, path, number or surplus argument. Any word that looks like an option is rejected.</summary>
+    /// <summary>
+    /// A name, path or number, or an extra argument that the command does not expect. Here, any word that looks like an
+    /// option is rejected.
+    /// </summary>
     Name = 0,
 
     /// <summary>A key. It may begin with one dash, as generated keys such as base64url text do.</summary>
@@ -20,8 +23,8 @@ internal enum ArgumentRole
     Value = 2,
 
     /// <summary>
-    /// A key prefix. It may begin with a dash only if it looks generated. The check is stricter than for a key, because
-    /// a mistake such as 'ls -la' would succeed and list nothing.
+    /// A key prefix. It may begin with a dash only if it looks machine-generated, as base64url text does. The check is
+    /// stricter than for a key, because otherwise a mistake such as 'ls -la' would succeed and list nothing.
     /// </summary>
     Prefix = 3,
 }
@@ -36,14 +39,17 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     private IReadOnlyList<string> Foreign => ForeignOptions.EtcdctlFor(command?.Name);
 
     /// <summary>
-    /// The options that a value may be a typo of: this command's and etcdctl's. Other commands' options are excluded,
-    /// so that adding one never makes a value in an existing script invalid.
+    /// The options against which a value is checked for being a mistyped option: this command's and etcdctl's. Other
+    /// commands' options are excluded, so that adding an option to another command never invalidates a value in an
+    /// existing script.
     /// </summary>
     private IEnumerable<string> Related => command is null ? Foreign : OptionsOf(command).Concat(Foreign);
 
     private IEnumerable<string> Known => OptionsUnder(root).Concat(ForeignOptions.Etcdctl);
 
-    /// <summary>Returns an option's name without its joined value, which may be a password.</summary>
+    /// <summary>
+    /// Returns an option's name without any value attached by '=' or ':', because the value may be a password.
+    /// </summary>
     public static string NameOf(string word) => word.Split('=', ':')[0];
 
     /// <summary>
@@ -94,8 +100,8 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
             : "";
         return $"Unknown option {UserInputText.Quote(name)}.{advice}";
 
-        // A name that exists in another command or in etcdctl is seldom a typo, so require a close match. Exclude --key
-        // (the TLS key), which is not what --keys or --keys-only means.
+        // If the unknown name is a valid option of another command or of etcdctl, it is seldom a typo, so suggest only
+        // a close match. Never suggest --key (the TLS key) then, because that is not what --keys or --keys-only means.
         bool IsClose(string option) => option != "--key"
             && (Suggestion.IsWithin(1, name, option) || option.StartsWith(name, StringComparison.Ordinal));
     }
@@ -119,8 +125,9 @@ internal sealed partial class OptionTypos(Command root, IReadOnlyList<string> ow
     }
 
     /// <summary>
-    /// Whether a word with one dash is a known short option, or a long option that lacks a dash. etcdctl's long options
-    /// count only if they contain a hyphen, because words such as -name and -debug are ordinary values.
+    /// Whether a word that starts with one dash is a known short option, or a long option that is missing its second
+    /// dash. One of etcdctl's long options matches only if its name contains a hyphen, because words such as -name and
+    /// -debug are ordinary values.
     /// </summary>
     private bool IsOptionWithOneDash(string name) =>
         name is "-o" or "-ojson" || Foreign.Contains(name is "-wjson" ? "-w" : name)

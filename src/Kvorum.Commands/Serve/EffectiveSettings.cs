@@ -58,7 +58,10 @@ internal static partial class EffectiveSettings
         }
     }
 
-    /// <summary>The value of a setting that depends on others, on the data directory or on the machine.</summary>
+    /// <summary>
+    /// Returns the effective value of a setting that depends on other settings, on the data directory or on the
+    /// machine.
+    /// </summary>
     private static string? Computed(string name, ServeSettings settings, ServerOptions options) => name switch
     {
         "data-dir" => options.DataPath,
@@ -92,7 +95,8 @@ internal static partial class EffectiveSettings
     };
 
     /// <summary>
-    /// Masks secrets in a value. The key paths of --auth-token are masked too, in case a user gave the key itself.
+    /// Masks secrets in a setting's value. The key file paths in --auth-token are masked too, in case a user entered
+    /// the key itself instead of its path.
     /// </summary>
     private static string Shown(string name, string text) => name switch
     {

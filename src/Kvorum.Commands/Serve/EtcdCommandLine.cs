@@ -43,8 +43,9 @@ internal static class EtcdCommandLine
             return [.. start, .. Normalize(settings).SelectMany(flag => flag.Words)];
         }
 
-        // Treat the command line as etcd's if the program is named etcd or the first word is a node's flag. Without
-        // arguments, look for ETCD_* variables under systemd, because etcd's units pass no arguments.
+        // Treat the command line as etcd's if the program is named etcd, or if the first argument is a server flag. If
+        // there are no arguments, treat it as etcd's when running under systemd with ETCD_* variables set, because
+        // etcd's systemd units pass no arguments.
         var isEtcd = isNamedEtcd || (args is [var first, ..]
             ? NameOf(first) is { } name && !IsObsolete(name)
             : variable(SystemdNotifier.Variable) is not null
@@ -85,8 +86,8 @@ internal static class EtcdCommandLine
     }
 
     /// <summary>
-    /// Whether this is one of etcd's obsolete flags, such as -v. Such a flag never takes the next word as its value. It
-    /// also does not identify an etcd command line, so that 'kvorum -v' does not start a node.
+    /// Whether this is one of etcd's obsolete flags, such as -v. Such a flag never takes the next argument as its
+    /// value. Nor does it cause the command line to be treated as etcd's, so 'kvorum -v' does not start a node.
     /// </summary>
     private static bool IsObsolete(string name) => EtcdFlagTable.Find(name)?.Row == EtcdFlagTable.Obsolete;
 

@@ -28,8 +28,9 @@ internal static class EtcdValues
                 "auto-compaction-retention" => Retention(text, TextOf("auto-compaction-mode")),
                 "log-level" or "log-format" or "tls-max-version" => FailureOf(key, text) is null ? text : null,
 
-                // The next cases drop client certificate checks if TLS is off, because etcd file templates often set
-                // them anyway. A check from a flag or variable is deliberate, so it is never dropped.
+                // For values from an etcd configuration file, the following cases turn off client certificate checks on
+                // a port without TLS, because templates for such files often enable the checks regardless. A check
+                // enabled by a flag or environment variable is deliberate, so it is never turned off.
                 _ when !value.IsFromEtcdFile => WithinLimits(key, text),
                 "client-cert-auth" when text == "true" && !HasTls("") => "false",
                 "peer-client-cert-auth" when text == "true" && !HasTls("peer-") => "false",
@@ -56,13 +57,15 @@ internal static class EtcdValues
 
         string TextOf(string key) => UserInputText.Clean(given.GetValueOrDefault(key)?.Text ?? "");
 
-        // Whether a port has any TLS setting. Without one, etcd ignores certificate checks and serves all clients.
+        // Whether a port has any TLS setting. If it has none, etcd ignores the options that require client
+        // certificates, and serves all clients.
         bool HasTls(string port) => TextOf($"{port}cert-file") != "" || TextOf($"{port}trusted-ca-file") != ""
             || TextOf($"{port}auto-tls") is not ("" or "false");
     }
 
     /// <summary>
-    /// Whether a value was written for etcd. Kvorum's own flags, variables and files stay strict, to reveal typos.
+    /// Whether a value was given through one of etcd's flags, environment variables or files. Only such values are
+    /// adapted. Kvorum's own flags, variables and files are validated strictly, so that typos are reported.
     /// </summary>
     private static bool IsForEtcd(string key, GivenSetting value, bool isEtcd) => value.Origin switch
     {
@@ -75,7 +78,8 @@ internal static class EtcdValues
         [.. list.Split(',').Select(UserInputText.Clean).Where(item => item.Length > 0)];
 
     /// <summary>
-    /// Returns the unsupported items of a list, provided that dropping them does not make the setting more permissive.
+    /// Returns the items of a list setting that Kvorum does not support and can safely drop. Items are not returned if
+    /// dropping them would make the setting more permissive.
     /// </summary>
     private static string[] UnknownItems(string key, string list) => (key, ItemsOf(list)) switch
     {
@@ -91,16 +95,17 @@ internal static class EtcdValues
     };
 
     /// <summary>
-    /// Keeps one URL per named member. etcd repeats a name for each peer URL, and 'etcdctl member add' prints no name
-    /// for a member that has not started.
+    /// Reduces an initial cluster list to one URL per member, and drops entries without a name. etcd repeats a member's
+    /// name for each of its peer URLs, and 'etcdctl member add' prints no name for a member that has not started.
     /// </summary>
     private static string OneUrlEach(string members) => string.Join(
         ',',
         members.Split(',').Where(member => !member.StartsWith('=')).DistinctBy(member => member.Split('=')[0]));
 
     /// <summary>
-    /// Adapts a retention value. In revision mode etcd reads a duration as its number of nanoseconds, which in effect
-    /// disables compaction.
+    /// Converts etcd's compaction retention value to one that Kvorum accepts. In revision mode, etcd reads a duration
+    /// as a revision count equal to its nanoseconds, which in effect disables compaction. For such a value this returns
+    /// null, which selects the default.
     /// </summary>
     private static string? Retention(string text, string mode)
     {
@@ -123,10 +128,13 @@ internal static class EtcdValues
     }
 
     /// <summary>Clamps an out-of-range number to the nearest allowed value.</summary>
-    /// <returns>Null to use the default. That is the result for 0, which generated files use for "unset".</returns>
+    /// <returns>
+    /// The value to use, or null for the default. An out-of-range 0 gives null, because generated configuration files
+    /// use 0 to mean "unset".
+    /// </returns>
     private static string? WithinLimits(string key, string text) =>
         FailureOf(key, text) is not OutOfRangeException range ? text
-        : key == "bcrypt-cost" ? null // As in etcd, use the default: clamping gives the weakest or slowest cost.
+        : key == "bcrypt-cost" ? null // Use the default, as etcd does: the nearest valid cost is too weak or slow.
         : range.Nearest;
 
     private static FormatException? FailureOf(string key, string text)

@@ -21,7 +21,7 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     /// <summary>The archive's timeline that the keys come from; null for the cluster's own history.</summary>
     public string? Timeline { get; init; }
 
-    /// <summary>Reads past keys from the cluster's own revision history.</summary>
+    /// <summary>Reads a range's keys as they were at a past moment, from the cluster's revision history.</summary>
     /// <returns>
     /// The keys. If no node knows the revision at the requested time, <c>Keys</c> is null and <c>Nearest</c> is the
     /// closest revision with a known time, if there is one.
@@ -74,8 +74,8 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
         response is { IsSuccess: true } ? NodeResponse.Read<RevisionTime>(response.Body) : null;
 
     /// <summary>
-    /// Asks all members for the exact revision at a time. A member that restarted or lagged may not know it, while
-    /// another does.
+    /// Asks all members which revision was current at a given time. A member that restarted or lagged may not know the
+    /// exact revision, but another member may.
     /// </summary>
     private static async Task<RevisionTime?> AskOthersAsync(
         KvorumClient cluster, RestRequest request, CancellationToken cancel)
@@ -93,8 +93,8 @@ internal sealed record PastKeys(long Revision, long? Time, IAsyncEnumerable<KeyV
     private static Period ChooseOwn(
         ArchiveSource archive, IReadOnlyList<Survey> all, string clusterId, PointInTime moment)
     {
-        // Exclude timelines from before a restart on empty disks, unless the requested time is that early. Such a
-        // cluster keeps its id, but reuses the revision numbers for other changes.
+        // A cluster that is restarted on empty disks keeps its id, but reuses revision numbers for different changes.
+        // So exclude the timelines from before such a restart, unless the requested time is also before the restart.
         var current = all.Where(HasOwnId).MaxBy(survey => survey.Last?.Time);
         var surveys = all.ToLookup(survey => archive.TimelineName is not null || (current is not null
             && HasOwnId(survey) && (moment.Time < current.Timeline.Created || !current.IsRestartAfter(survey))));

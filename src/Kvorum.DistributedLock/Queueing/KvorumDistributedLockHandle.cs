@@ -23,8 +23,9 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
     }
 
     /// <summary>
-    /// Higher than the token of every earlier holder of this lock. Send it to the protected resource, which should
-    /// reject lower tokens than it has seen. Semaphores and read locks have several valid tokens at once.
+    /// A fencing token that is higher than that of every earlier holder of this lock. Send it to the protected
+    /// resource, which should reject any token lower than the highest it has seen. Semaphores and read locks have
+    /// several valid tokens at once.
     /// </summary>
     public long FencingToken => _ticket.Token;
 
@@ -32,10 +33,11 @@ public sealed class KvorumDistributedLockHandle : IDistributedSynchronizationHan
     public Condition IsHeld => Condition.CreateRevision(_ticket.Key, _ticket.Token);
 
     /// <summary>
-    /// Fires when the lock is lost, but not when it is released. If the lease was not renewed in time, it fires before
-    /// the cluster admits another holder, unless this process is paused; a busy thread pool does not delay it. If
-    /// someone deletes the key or revokes the lease, it fires when a watch reports that, and another holder may already
-    /// have the lock. The first access to this property starts that watch.
+    /// Is cancelled when the lock is lost, but not when it is released. If the lease was not renewed in time, the token
+    /// is cancelled before the cluster admits another holder, unless this process is paused. A busy thread pool does
+    /// not delay that. If someone deletes the lock's key or revokes its lease, the token is cancelled only when a watch
+    /// reports the deletion, by which time another holder may have the lock. The first access to this property starts
+    /// that watch.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The handle was released.</exception>
     public CancellationToken HandleLostToken

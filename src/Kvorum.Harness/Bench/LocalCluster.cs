@@ -118,7 +118,8 @@ internal sealed class LocalCluster : IAsyncDisposable
     private static Uri Local(int port) => new($"http://127.0.0.1:{port}");
 
     /// <summary>
-    /// Gets free ports from the operating system. All stay bound until the last is assigned, so that they differ.
+    /// Gets free ports from the operating system. Each port stays bound until all have been assigned, so that no port
+    /// is returned twice.
     /// </summary>
     private static int[] FreePorts(int count)
     {

@@ -5,7 +5,9 @@ using Kvorum.Node;
 namespace Kvorum.Harness.Bench;
 
 /// <summary>Calls the nodes of a <see cref="LocalCluster"/> directly, as an embedding application would.</summary>
-/// <remarks>Pooled async method builders keep the generator's own allocations out of the results.</remarks>
+/// <remarks>
+/// The async methods use pooled builders, so that the load generator's own allocations do not distort the measurements.
+/// </remarks>
 internal sealed class NodeTarget(LocalCluster cluster, BenchSettings settings) : AsyncTarget(settings.KeysNamed)
 {
     private readonly byte[] _value = KeyPreloader.Value(settings.ValueBytes);

@@ -9,7 +9,8 @@ using Step = Kvorum.Simulator.Step;
 namespace Kvorum.Harness.Verify;
 
 /// <summary>
-/// Sends an operation and stores the observed results in its steps. Any comparison must be the first step.
+/// Sends a test operation to the cluster, and stores the observed results in the operation's steps. If the operation
+/// has a comparison, that must be its first step.
 /// </summary>
 internal static class KeyRequests
 {

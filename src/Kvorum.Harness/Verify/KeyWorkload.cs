@@ -12,8 +12,8 @@ internal sealed class KeyWorkload(
     ProcessCluster cluster, RunStatistics statistics, string prefix, int rate, bool hasAllSizes)
 {
     /// <summary>
-    /// The maximum number of operations per round. This bounds the history's memory, as most values are short or
-    /// hashed.
+    /// The maximum number of operations per round. This also bounds the memory used by the recorded history, because
+    /// most values are short or are recorded as hashes.
     /// </summary>
     public const int OperationsMax = 20_000;
 
@@ -101,7 +101,8 @@ internal sealed class KeyWorkload(
             return Sized("sized", SizeScale.Draw(random, SizedBytesMin, WatchEvent.VerbatimBytesMax));
         }
 
-        // Appends are the last cases, so that gRPC clients can skip them: etcd's API has no append.
+        // The cases with appends come last, so that gRPC clients can exclude them with a lower bound for the random
+        // number. etcd's API has no append.
         return random.Next(!writes ? 3 : isRest ? 12 : 8) switch
         {
             0 => [Read(key)],

@@ -11,7 +11,10 @@ public enum KeyAccess : byte
 }
 
 /// <summary>Access to a key or a range of keys.</summary>
-/// <param name="End">As etcd's range_end: empty for one key, a zero byte for no upper bound, else exclusive.</param>
+/// <param name="End">
+/// The same as etcd's range_end: empty for a single key, a zero byte for no upper bound, and otherwise the exclusive
+/// end of the range.
+/// </param>
 public sealed record KeyPermission(KeyAccess Access, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
 {
     internal const int EncodedBytesMin = 1 + 2 + 2;

@@ -24,13 +24,17 @@ public enum CommandKind : byte
     SetQuota = 19,
 }
 
-/// <summary>Bits of a command's flags byte; which bits a kind may carry is in docs/formats.md.</summary>
+/// <summary>
+/// The bits of a command's flags byte. docs/formats.md lists which bits are valid for each kind of command.
+/// </summary>
 [Flags]
 internal enum CommandFlags : byte
 {
     None = 0,
 
-    /// <summary>A session stamp follows the envelope's three fixed bytes.</summary>
+    /// <summary>
+    /// The command's three-byte header is followed by a session id and sequence number (<c>SessionStamp</c>).
+    /// </summary>
     Session = 1,
 
     ReturnPrevious = 2,
@@ -52,12 +56,15 @@ internal enum CommandFlags : byte
     /// </summary>
     Trusted = 64,
 
-    /// <summary>Compact: a member proposed the compaction to free space.</summary>
+    /// <summary>For a Compact command: a member, not a client, proposed the compaction to free space.</summary>
     Trim = 128,
 
-    /// <summary>Put: a time to live follows the lease id, if any.</summary>
+    /// <summary>For a Put command: the body contains a time to live, after the lease id if there is one.</summary>
     Ttl = Trim,
 
-    /// <summary>ExpireSessions: only users with at least the average session memory lose sessions.</summary>
+    /// <summary>
+    /// For an ExpireSessions command: expire sessions only of users whose sessions use at least the average amount of
+    /// memory per user.
+    /// </summary>
     Fair = Trim,
 }

@@ -29,7 +29,9 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
     /// <summary>The length in bytes of the complete list after this delta.</summary>
     public int ListLength => Offset + Suffix.Length;
 
-    /// <summary>Writes the header into a buffer that already holds the suffix.</summary>
+    /// <summary>
+    /// Completes an encoded delta by writing its header into a buffer that already holds the appended text.
+    /// </summary>
     internal static ListDelta Complete(Span<byte> encoded, int offset, int itemCount)
     {
         BinaryPrimitives.WriteInt32LittleEndian(encoded, offset);
@@ -46,9 +48,10 @@ public readonly ref struct ListDelta(ReadOnlySpan<byte> encoded)
     /// Whether to store this append as a delta. If not, the complete list is stored, and starts a new chain of deltas.
     /// </summary>
     /// <remarks>
-    /// The interval between full copies grows with the list, so their amortized cost per append is constant. It depends
-    /// only on replicated state, so replicas write equal snapshots. The key's hash staggers the full copies of lists
-    /// that grow at the same rate.
+    /// The number of appends between full copies grows with the list's size, so the amortized cost of the copies per
+    /// append is constant. The decision depends only on replicated state, so that all replicas write identical
+    /// snapshots. The key's hash is mixed in so that lists which grow at the same rate are not all copied at the same
+    /// time.
     /// </remarks>
     internal bool ContinuesChain(in Row previous, int listBytesPerDelta)
     {

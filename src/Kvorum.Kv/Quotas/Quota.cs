@@ -10,10 +10,13 @@ public abstract record Quota
     {
     }
 
-    /// <summary>Whether any limit is set. Setting a quota without one removes it.</summary>
+    /// <summary>Whether any limit is set. Setting a quota that has no limits removes the existing quota.</summary>
     public bool HasLimit => Array.Exists(Limits, static limit => limit is not null);
 
-    /// <summary>A tag for the quota's kind, followed by its prefix or user name. Quotas are sorted by it.</summary>
+    /// <summary>
+    /// The quota's identifier: a byte for its kind, followed by its prefix or user name. Quotas are sorted by this
+    /// identifier.
+    /// </summary>
     internal abstract byte[] Id { get; }
 
     private protected abstract long?[] Limits { get; }
@@ -70,8 +73,9 @@ public abstract record Quota
 }
 
 /// <summary>
-/// Limits the live keys under a prefix, for all writers. History does not count. Every quota that matches a key
-/// applies, and a write is refused only if it increases the bytes or keys and leaves them above their limit.
+/// Limits the number and size of the live keys under a prefix, for all writers. History does not count. Every quota
+/// whose prefix matches a key applies. A write is refused only if it increases the byte or key count and that count
+/// ends up above its limit.
 /// </summary>
 /// <param name="Prefix">At most <see cref="PrefixBytesMax"/> bytes; empty for all keys.</param>
 public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
@@ -101,18 +105,22 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix) : Quota
 }
 
 /// <summary>
-/// Limits a user without the root role, while authentication is on. Deleting the user keeps the quota.
+/// A quota for one user. It applies only while authentication is on, and not to users with the root role. Deleting the
+/// user does not delete the quota.
 /// </summary>
 /// <param name="User">
 /// The user's name; empty for the default quota, which supplies any limit that a user's own quota does not set.
 /// </param>
 public sealed record UserQuota(string User) : Quota
 {
-    /// <summary>The <see cref="WorkMax"/> of a user for whom none is set, at cluster version 6.</summary>
+    /// <summary>
+    /// The default <see cref="WorkMax"/> at cluster version 6, used if no quota sets that limit for the user.
+    /// </summary>
     public const long WorkDefault = 100_000;
 
     /// <summary>
-    /// The minimum default work limit after cluster version 6. The default grows with a transaction's largest range.
+    /// From cluster version 7 on, the lowest value of the default <see cref="WorkMax"/>. The default is higher for a
+    /// transaction that scans a large key range.
     /// </summary>
     internal const long WorkDefaultMin = 5_000_000;
 
@@ -127,7 +135,10 @@ public sealed record UserQuota(string User) : Quota
     /// <summary>The limit on the user's requests per second, per node.</summary>
     public long? RequestsPerSecondMax { get; init; }
 
-    /// <summary>The limit on the work of one writing transaction: roughly, the keys and KiB that it examines.</summary>
+    /// <summary>
+    /// The limit on the work of one transaction that writes. Work is roughly the number of keys plus the number of KiB
+    /// that the transaction examines.
+    /// </summary>
     public long? WorkMax { get; init; }
 
     internal override byte[] Id => [Tag, .. System.Text.Encoding.UTF8.GetBytes(User)];

@@ -13,7 +13,9 @@ internal sealed class SlotArray<T>
 
     public ref T this[int slot] => ref _items[slot];
 
-    /// <summary>Takes a slot; the array never grows past <paramref name="capacityMax"/>.</summary>
+    /// <summary>
+    /// Allocates a slot and returns its index. The array never grows past <paramref name="capacityMax"/>.
+    /// </summary>
     public int Take(int capacityMax)
     {
         if (_freeCount > 0)

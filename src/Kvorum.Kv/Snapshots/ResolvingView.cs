@@ -5,7 +5,10 @@ namespace Kvorum.Kv;
 /// <summary>Returns the value that a reference stands for. The span must remain valid after later calls.</summary>
 public delegate ReadOnlySpan<byte> ValueResolver(ReadOnlySpan<byte> reference);
 
-/// <summary>Wraps a view whose rows hold references, and replaces each reference with its value.</summary>
+/// <summary>
+/// Wraps a view whose rows hold references to values instead of the values themselves, and resolves each reference when
+/// the row is read.
+/// </summary>
 /// <param name="references">
 /// The wrapped view. It is declared as a concrete type, because with <c>IEngineView</c> the AOT compiler would
 /// instantiate nested visitor types endlessly.

@@ -66,13 +66,14 @@ public enum CommandStatus : byte
     TooManyAlarms = 15,
 
     /// <summary>
-    /// The requested rows do not fit in one response. This is decided before the command is proposed, so it is never
-    /// the result of a log entry.
+    /// The requested rows do not fit in one response. The command is refused before it is proposed, so applying a log
+    /// entry never produces this status.
     /// </summary>
     ResponseTooLarge = 16,
 
     /// <summary>
-    /// The node lacks the memory for the delete's tombstones. This is decided before the command is proposed.
+    /// The node lacks the memory for the tombstones that the delete would create. The command is refused before it is
+    /// proposed.
     /// </summary>
     DeleteTooLarge = 17,
 
@@ -110,7 +111,10 @@ public enum CommandStatus : byte
 
     AuthNotEnabled = 30,
 
-    /// <summary>The change would remove root while authentication is on, or has an invalid name or range.</summary>
+    /// <summary>
+    /// The change would remove the root user, the root role or that user's grant of it while authentication is on. Also
+    /// returned for an invalid name or key range, or if the cluster version is too old for authentication.
+    /// </summary>
     InvalidAuthChange = 31,
 
     /// <summary>

@@ -21,7 +21,10 @@ internal sealed class DamagedDirectory
 {
     private const int EntriesPerBatch = 256;
 
-    /// <summary>For the batch limit, a large entry counts as one additional entry per this many bytes.</summary>
+    /// <summary>
+    /// Makes large entries count more towards the limit on entries per batch: one extra entry is counted for each
+    /// multiple of this many bytes.
+    /// </summary>
     private const int BytesPerExtraEntry = 4096;
 
     private readonly ReadOnlyDisk _disk = new();
@@ -57,8 +60,8 @@ internal sealed class DamagedDirectory
     public bool IsEndKnown => _log.IsEndKnown && !_hasLostEntries;
 
     /// <summary>
-    /// Applies the log to the newest intact state, which is the engine's, a snapshot's or the empty state, and exports
-    /// the result.
+    /// Applies the log to the newest intact starting state, and exports the result. The starting state comes from the
+    /// on-disk engine or from a snapshot, or else is empty.
     /// </summary>
     /// <param name="enginePath">The path of the node's engine, used only in messages.</param>
     /// <param name="openKept">Opens a copy of that engine; null if the node has none on disk.</param>
@@ -72,7 +75,8 @@ internal sealed class DamagedDirectory
         string enginePath, Func<IEngine>? openKept, Func<IEngine> openEmpty, Func<RebuiltState, T> export)
         where T : class
     {
-        // Try the snapshots that are newer than the engine, then the engine, then the older snapshots.
+        // Try the sources from newest to oldest: snapshots that are newer than the on-disk engine's state, then that
+        // state, then the older snapshots.
         var snapshots = new Queue<StoredSnapshot>(_snapshots);
         try
         {
@@ -209,8 +213,8 @@ internal sealed class DamagedDirectory
             }
         }
 
-        // Report a data loss that the identity file records, unless the leader has since promoted the node with this
-        // directory. A node is promoted only after it has caught up.
+        // If the identity file records that this node lost data, report the loss. Skip this if the leader has since
+        // promoted the node with this same directory, because a node is promoted only after it has caught up.
         if (!_hasLostEntries && _identity is { MayVote: false } own
             && members.Find(own.Node)?.Incarnation != own.Incarnation)
         {

@@ -6,14 +6,15 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Receives a snapshot that consists of the leader's engine files. The snapshot worker verifies them, and the applier
-/// switches to them. After a failure before that switch, this node refuses the files and the leader sends rows instead.
+/// Receives a snapshot that consists of the leader's database files. The snapshot worker verifies the files, and the
+/// applier then switches the storage engine to them. If anything fails before that switch, this node refuses the files,
+/// and the leader sends the snapshot as key-value rows instead.
 /// </summary>
 internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, ILogger logger)
 {
     /// <summary>
-    /// The special value of <c>NextOffset</c> with which a follower refuses the engine files. Only a leader that has
-    /// sent such files ever receives it.
+    /// The special value of <c>NextOffset</c> with which a follower refuses a snapshot that consists of the storage
+    /// engine's database files. This value is sent only to a leader that has sent such a snapshot.
     /// </summary>
     public const ulong Refusal = long.MaxValue;
 
@@ -23,18 +24,22 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     /// <summary>The snapshot that passed the disk space check when its first bytes arrived.</summary>
     private SnapshotDescriptor? _admitted;
 
-    /// <summary>The last log index in the most recently verified files.</summary>
+    /// <summary>The last included log index of the most recently verified snapshot of database files.</summary>
     public LogIndex? Verified => _verified?.Snapshot.LastIncluded.Index;
 
     /// <summary>
-    /// Whether the error leaves the node's state and disk intact, so that the transfer can fall back to rows.
+    /// Whether the error leaves the node's state and disk intact, so that the leader can fall back to sending the
+    /// snapshot as key-value rows instead of database files.
     /// </summary>
     public static bool IsHarmless(Exception error) => error is (IOException and not SyncFailedException)
         or EngineCorruptException or UnauthorizedAccessException or OutOfMemoryException;
 
-    /// <summary>Returns the response to a chunk whose files are already verified or refused; otherwise null.</summary>
+    /// <summary>
+    /// Returns the response to a chunk of a snapshot that has already been verified or refused; null for a chunk of any
+    /// other snapshot.
+    /// </summary>
     public ChunkWritten? ResponseTo(WriteChunk write) =>
-        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // Raft sends no reply.
+        IsVerified(write.Snapshot) ? new ChunkWritten(From: default, write.Snapshot, 0) // No sender: Raft won't reply.
         : write.Snapshot == _refused ? new ChunkWritten(write.From, write.Snapshot, Refusal)
         : null;
 
@@ -42,7 +47,7 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     /// Checks disk space after a chunk was stored, and verifies the files after the last one. Runs on the snapshot
     /// worker's thread.
     /// </summary>
-    /// <param name="next">The first byte that is missing.</param>
+    /// <param name="next">The offset of the first snapshot byte that has not been received yet.</param>
     /// <returns>
     /// The result to report to Raft; null once the files are verified and are waiting for <see cref="TryInstall"/>.
     /// </returns>
@@ -83,7 +88,7 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
 
     /// <summary>Replaces the state with the verified files. Runs on the applier's thread.</summary>
     /// <param name="post">
-    /// Receives the refusal for Raft if the files cannot be installed and the result is false.
+    /// If the files cannot be installed, this is called with the refusal to pass to Raft, and the method returns false.
     /// </param>
     public bool TryInstall(Action<Input> post)
     {
@@ -91,16 +96,16 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
         var (leader, snapshot) = delivery;
         if (!machine.TrySwitchToFiles())
         {
-            // Mark the snapshot as refused before clearing the verified mark, so that the snapshot worker always finds
-            // one of the two.
+            // Record the refusal before clearing _verified, so that the snapshot worker always sees this snapshot as
+            // either verified or refused.
             var refusal = Refuse(leader, snapshot, "A long read, such as a backup, is using the current files.");
             Interlocked.CompareExchange(ref _verified, null, delivery);
             post(refusal);
             return false;
         }
 
-        // Record the snapshot, so that Raft can reset the log to it. After a crash before this line, recovery finds the
-        // engine ahead of the log and resets the log itself.
+        // Record the snapshot, so that Raft can reset its log to start after it. If the node crashes before this line,
+        // recovery sees that the engine is ahead of the log and performs that reset.
         snapshots.PublishWithoutBody(snapshot.LastIncluded, snapshot.Membership);
         Log.FilesInstalled(logger, snapshot.LastIncluded.ToString(), snapshot.Length);
         return true;
@@ -114,11 +119,13 @@ internal sealed class FileReceiver(KvMachine machine, SnapshotStore snapshots, I
     }
 
     /// <summary>
-    /// Verifies the received engine's last entry, and stores the snapshot's membership in it. The engine has no
-    /// membership of its own if no log entry has ever changed the members.
+    /// Checks that the received database ends at the snapshot's last included entry, and stores the snapshot's
+    /// membership in that database. The database has no membership record of its own if no log entry has ever changed
+    /// the members.
     /// </summary>
     /// <remarks>
-    /// Sessions and leases are not loaded, because a small heap cannot hold them in addition to the live ones.
+    /// The database's sessions and leases are not loaded here, because a small heap could not hold them in addition to
+    /// the node's current ones.
     /// </remarks>
     private static void Accept(IEngine received, SnapshotDescriptor snapshot)
     {

@@ -11,22 +11,23 @@ namespace Kvorum.Node;
 /// are also read while a large snapshot is written.
 /// </summary>
 /// <remarks>
-/// The job queue needs no limit of its own: Raft has at most one fetch and one window of chunks in flight per peer, the
-/// compactor one snapshot, and the log one segment. Corrupt data is never sent, and a full disk only fails the current
-/// attempt.
+/// The job queue needs no limit of its own, because its producers are limited. Raft has at most one fetch and one
+/// window of chunks in flight per peer, the compactor requests one snapshot at a time, and the log requests one segment
+/// at a time. Corrupt data is never sent, and a full disk only fails the current attempt.
 /// </remarks>
 internal sealed class SnapshotWorker(
     GroupId group, NodeRecovery files, SnapshotThrottle throttle, LogSpace space, NodeMetrics metrics,
     Action<Input> post, Action<SnapshotDescriptor> install, LogCompactor compactor, TimeProvider time, ILogger logger)
 {
     /// <summary>
-    /// Once this many bytes of a snapshot are written, reads of old entries for peers are interleaved with the rest of
-    /// the write, which can take minutes.
+    /// Writing a snapshot can take minutes. So once this many bytes have been written, the worker also serves peers'
+    /// requests for old log entries in between further writes.
     /// </summary>
     private const int FetchDelayBytesMax = 1024 * 1024;
 
     /// <summary>
-    /// The number of snapshot bytes written between checks that the engine's disk reserve is still free.
+    /// While a snapshot is written, the free disk space reserved for the engine is checked each time this many bytes
+    /// have been written.
     /// </summary>
     private const int SpaceCheckBytes = 16 * 1024 * 1024;
 
@@ -66,32 +67,40 @@ internal sealed class SnapshotWorker(
     private bool _isBodyWanted;
 
     /// <summary>
-    /// The peer that needs a snapshot, if it accepts engine files. It is set before <see cref="_isBodyWanted"/>.
+    /// The peer that needs a snapshot, if that peer accepts snapshots of database files; otherwise null. Set this
+    /// before <see cref="_isBodyWanted"/>.
     /// </summary>
     private NodeId? _filesPeer;
 
     private bool _isBodyOnItsWay;
 
     /// <summary>
-    /// A snapshot without a body that is postponed until a waiting peer has started to read the current, full snapshot.
+    /// A pending request for a metadata-only snapshot. It is postponed until a waiting peer has started to read the
+    /// current snapshot, which contains the full state.
     /// </summary>
     private (EntryId LastIncluded, Membership Membership)? _postponed;
 
-    /// <summary>Whether chunks are waiting for the rate limit, or a transfer's file is due for removal.</summary>
+    /// <summary>
+    /// Whether there is deferred work: snapshot chunks are waiting for the rate limit, or a snapshot file that was kept
+    /// for a transfer is due to be deleted.
+    /// </summary>
     public bool HasDeferred => _hasDeferred || _hold.HasExpired;
 
     /// <summary>
-    /// With an on-disk engine, a snapshot above this size is replaced by one without a body (a copy of the state) once
-    /// no transfer needs it.
+    /// With an on-disk engine, a snapshot larger than this is replaced by a metadata-only snapshot as soon as no
+    /// transfer needs it.
     /// </summary>
     public long KeptBodyBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>Sends engine files to the peers that accept them; null if every peer gets rows.</summary>
+    /// <summary>
+    /// Sends snapshots as the engine's database files to the peers that support this; null if snapshots are always sent
+    /// as key-value rows.
+    /// </summary>
     public FileSender? Sender { get; init; }
 
     /// <summary>
-    /// Whether the newest snapshot is a large duplicate of a persistent engine's data, or holds engine files, which
-    /// some peers cannot use.
+    /// Whether the newest snapshot should be replaced by a metadata-only one. That is the case if it is a large
+    /// duplicate of an on-disk engine's data, or if it consists of database files, which some peers cannot use.
     /// </summary>
     private bool HasRedundantBody => files.Machine.Engine.KeepsRecords && files.Snapshots.Newest is { } newest
         && (newest.Length > (ulong)KeptBodyBytesMax || files.Snapshots.HoldsFiles(newest));
@@ -105,8 +114,9 @@ internal sealed class SnapshotWorker(
     public Action CaptureReleased { get; set; } = static () => { };
 
     /// <summary>
-    /// Whether a new snapshot should be taken after this one was installed. That is the case if it duplicates an
-    /// on-disk engine's data, or if it consisted of engine files, which are not kept and so cannot be sent on.
+    /// Whether a new snapshot should be taken after the given one has been installed. This is true if the installed
+    /// snapshot duplicates an on-disk engine's data. It is also true if the snapshot consisted of database files,
+    /// because such a snapshot is not kept and so cannot be sent to other peers.
     /// </summary>
     public bool NeedsSuccessor(SnapshotDescriptor installed) =>
         HasRedundantBody || files.Receiver.IsVerified(installed);
@@ -128,8 +138,8 @@ internal sealed class SnapshotWorker(
             return; // This is a repeated request. The original keeps its position in the queue.
         }
 
-        // After a rewind or a change of snapshot, drop the peer's obsolete reads. Raft requests the chunks again in
-        // order.
+        // If the peer has gone back to an earlier offset or switched to another snapshot, drop its queued chunk reads
+        // that are now obsolete. Raft requests the chunks again in order.
         _deferred.RemoveAll(other =>
             other.Peer == read.Peer && (other.Snapshot != read.Snapshot || other.Offset >= read.Offset));
         _deferred.Add(read);
@@ -137,7 +147,8 @@ internal sealed class SnapshotWorker(
     });
 
     /// <summary>
-    /// Whether a captured state is being written, which makes the engine retain rows that were deleted since.
+    /// Whether a captured view of the state is still being written to a snapshot. Until that finishes, the engine must
+    /// retain rows that were deleted after the capture.
     /// </summary>
     public bool HoldsState
     {
@@ -156,8 +167,8 @@ internal sealed class SnapshotWorker(
     public void OnSent(EntryId lastIncluded) => Add(() => _hold.OnSent(lastIncluded));
 
     /// <summary>
-    /// Briefly retains the newest snapshot, in case a transfer that the restart interrupted is resumed. Call it before
-    /// the worker runs any job.
+    /// Keeps the newest snapshot for a short time after startup, in case a peer resumes a transfer that the restart
+    /// interrupted. Call this before the worker runs any job.
     /// </summary>
     public void Start()
     {
@@ -173,7 +184,7 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>Queues a job, which is passed the total size of the log and the newest snapshot on disk.</summary>
+    /// <summary>Queues a job, and passes it the combined size on disk of the log and the newest snapshot.</summary>
     public void WithFileBytes(Action<long> job) =>
         Add(() => job(files.Wal.BytesOnDisk + (long)(files.Snapshots.Newest?.Length ?? 0)));
 
@@ -193,7 +204,8 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Queues a job that writes the published state as a durable snapshot and reports it. Runs on the applier's thread.
+    /// Queues a job that writes the state machine's current state to disk as a snapshot, and then reports the snapshot
+    /// to Raft. Runs on the applier's thread.
     /// </summary>
     public void Take(EntryId lastIncluded, Membership membership)
     {
@@ -296,7 +308,7 @@ internal sealed class SnapshotWorker(
         }
         catch (WalCorruptException e)
         {
-            // Record the corruption, because the next startup could mistake it for a torn write.
+            // Record the corruption on disk. Otherwise the next startup could mistake it for a torn write.
             files.Directory.RememberDamage();
             throw new IOException($"{e.Message} The next start repairs the log.", e);
         }
@@ -315,8 +327,8 @@ internal sealed class SnapshotWorker(
         }
         catch (SnapshotCorruptException e)
         {
-            // Set the corrupt file aside and request a new snapshot. The empty chunk makes Raft switch to the new one
-            // once it is written.
+            // Move the corrupt file aside and request a new snapshot. Return an empty chunk, which makes Raft switch to
+            // the new snapshot once that is written.
             Log.SnapshotDamaged(logger, e.Message);
             files.Snapshots.SetAside(read.Snapshot);
             RequestSnapshot();
@@ -333,8 +345,8 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Whether the snapshot cannot be sent to this peer: it has no body, or consists of engine files that the peer does
-    /// not accept.
+    /// Whether the snapshot cannot be sent to this peer, because it is metadata-only, or because it consists of
+    /// database files that the peer does not accept.
     /// </summary>
     private bool IsUseless(ReadChunk read) => files.Snapshots.HoldsFiles(read.Snapshot)
         ? Sender?.SendsTo(read.Peer) != true
@@ -342,8 +354,8 @@ internal sealed class SnapshotWorker(
             && EngineSnapshots.IsWithoutBody(files.Snapshots, read.Snapshot);
 
     /// <summary>
-    /// Requests a snapshot that the peer can use. Returns an empty chunk, which makes Raft switch to a newer snapshot
-    /// once there is one.
+    /// Requests a new snapshot with the full state, which the peer can use. Returns an empty chunk, which makes Raft
+    /// switch to a newer snapshot once there is one.
     /// </summary>
     private byte[] WantBody(ReadChunk read)
     {
@@ -354,8 +366,8 @@ internal sealed class SnapshotWorker(
 
         if (compactor.HasFailed || time.GetTimestamp() < _bodyRetryAt)
         {
-            // The last snapshot did not fit on the disk, so request no body now. The retry then omits the body, and the
-            // log is truncated even if a body never fits.
+            // The last snapshot did not fit on the disk, so do not request a full snapshot now. The next attempt will
+            // then be metadata-only, which lets the log be truncated even if a full snapshot never fits.
             return [];
         }
 
@@ -385,7 +397,8 @@ internal sealed class SnapshotWorker(
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            // The current segment may still have space. Writes are refused before it fills up.
+            // Failing to preallocate the next segment is not fatal. The current one may still have space, and writes
+            // are refused before it fills up.
             if (!space.IsFull)
             {
                 Log.NoSegment(logger, e.Message);
@@ -429,8 +442,8 @@ internal sealed class SnapshotWorker(
         _isBodyOnItsWay = false;
         _postponed = null;
 
-        // Compress only with an on-disk engine, which writes a body only when a peer needs it. The memory engine writes
-        // many snapshots and sends few, so compressing them would mostly waste time.
+        // Compress only with an on-disk engine, which writes a full snapshot only when a peer needs one. The in-memory
+        // engine writes many snapshots and sends few, so compressing them would mostly waste time.
         var isForPeer = files.Machine.Engine.KeepsRecords;
         using var writer = files.Snapshots.Create(
             lastIncluded, membership, isCompressed: isForPeer && capture.ClusterVersion >= ClusterVersion.Unattended);
@@ -463,13 +476,14 @@ internal sealed class SnapshotWorker(
         }
         else
         {
-            TakeWithoutBody(lastIncluded, membership); // The transfer will request a body again.
+            TakeWithoutBody(lastIncluded, membership); // The transfer will ask for a full snapshot again.
         }
     }
 
     /// <summary>
-    /// Takes a snapshot without a body. If a full snapshot was written for a peer that has not started to read it, this
-    /// is postponed, because a leader offers only its newest snapshot.
+    /// Takes a metadata-only snapshot. This is postponed if a full snapshot was written for a peer that has not started
+    /// to read it yet. A leader offers only its newest snapshot, so the new one would displace the snapshot that the
+    /// peer needs.
     /// </summary>
     private void TakeWithoutBody(EntryId lastIncluded, Membership membership)
     {
@@ -498,7 +512,7 @@ internal sealed class SnapshotWorker(
         }
     }
 
-    /// <summary>Flushes the persistent engine and publishes a snapshot without a body.</summary>
+    /// <summary>Flushes the on-disk engine and publishes a metadata-only snapshot.</summary>
     private SnapshotDescriptor WriteWithoutBody(EntryId lastIncluded, Membership membership)
     {
         // Check for disk space first: a full disk during a flush stops the node, whereas a failed check can be retried.
@@ -533,7 +547,8 @@ internal sealed class SnapshotWorker(
             files.Snapshots.DropReceived();
             if (isFiles)
             {
-                // Refuse the engine files, so that the leader sends rows, which need less space.
+                // Refuse the database files, so that the leader sends key-value rows instead, which need less disk
+                // space.
                 post(files.Receiver.Refuse(write.From, write.Snapshot, e.Message));
                 return;
             }
@@ -577,8 +592,9 @@ internal sealed class SnapshotWorker(
     }
 
     /// <summary>
-    /// Checks periodically, while a snapshot is written or received, that the disk still has the space reserved for the
-    /// engine, and throws if not. A snapshot can be retried, but a full disk would stop the engine.
+    /// Throws if the disk's free space has fallen below the amount reserved for the engine. The check runs periodically
+    /// while a snapshot is written or received. A failed snapshot can be retried, whereas a full disk would stop the
+    /// engine.
     /// </summary>
     private void KeepEngineReserve(int bytes)
     {

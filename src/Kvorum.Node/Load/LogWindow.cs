@@ -4,34 +4,38 @@ using Kvorum.Raft;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Bounds the cost of this node's writes that are proposed but not applied. Entries are applied in order, so this
-/// bounds how long one user's writes can delay another's. Further writes wait in a fair queue. Thread-safe.
+/// Limits the total cost of this node's writes that are proposed but not yet applied. Because entries are applied in
+/// order, this limits how long one user's writes can delay another user's. Writes beyond the limit wait in a fair
+/// queue. Thread-safe.
 /// </summary>
-/// <remarks>It uses ticks and resumes callers through the executor, so that the simulator can run it.</remarks>
+/// <remarks>
+/// Time is measured in ticks, and callers are resumed through the executor, so that the simulator can run this class.
+/// </remarks>
 internal sealed class LogWindow
 {
     /// <summary>
-    /// The most units of work that are counted when a write's cost is estimated. One unit is about one key read or
-    /// written.
+    /// Estimating a write's cost stops counting at this many units of work. One unit is about one key read or written.
     /// </summary>
     public const int UnitsMeasured = 4_096;
 
-    /// <summary>The units of work that fill the window, which take about 0.1 s to apply.</summary>
+    /// <summary>The window's capacity in units of work. Applying this much work takes about 0.1 s.</summary>
     private const int UnitsMax = 1_000_000;
 
     /// <summary>
-    /// A write whose work exceeds <see cref="UnitsMeasured"/> is charged by its number of operations instead, and this
-    /// many operations fill the window.
+    /// The window's capacity in operations. A write whose estimated cost exceeds <see cref="UnitsMeasured"/> is counted
+    /// by its number of operations instead of by units of work.
     /// </summary>
     private const int OperationsMax = 32;
 
     /// <summary>
-    /// The minimum charge, in operations, for a write above <see cref="UnitsMeasured"/>, so that at most four are in
-    /// flight.
+    /// A write whose work exceeds <see cref="UnitsMeasured"/> counts as at least this many operations, so that at most
+    /// four such writes are in flight.
     /// </summary>
     private const int OperationsMin = OperationsMax / 4;
 
-    /// <summary>While at most this many writes are in flight, small ones bypass the window and its lock.</summary>
+    /// <summary>
+    /// As long as no more than this many writes are in flight, small writes skip the window's accounting and its lock.
+    /// </summary>
     private const int FreeWritesMax = 8_192;
 
     private readonly Lock _lock = new();
@@ -42,8 +46,8 @@ internal sealed class LogWindow
     private readonly int _waitersMax;
 
     /// <summary>
-    /// The reservations of writes whose callers timed out or cancelled. Each is released once the index stored with it,
-    /// the log's end at that time, is applied.
+    /// The reservations of writes whose callers timed out or cancelled. Each is stored with the log's last index at
+    /// that moment, and is released once that index has been applied.
     /// </summary>
     private readonly List<(Action Release, ulong Index)> _abandoned = [];
 
@@ -81,10 +85,12 @@ internal sealed class LogWindow
     }
 
     /// <summary>
-    /// Requests a reservation in the window. If it must wait, its task completes when it is granted. The caller must
-    /// call <see cref="Leave"/> afterwards.
+    /// Requests room in the window for a write. If the window is full, the returned reservation's task completes when
+    /// room is granted. The caller must call <see cref="Leave"/> afterwards.
     /// </summary>
-    /// <exception cref="KvorumException">Too many writes of this user wait, or the node has stopped.</exception>
+    /// <exception cref="KvorumException">
+    /// Too many of this user's writes are already waiting, or the node has stopped.
+    /// </exception>
     public Reservation Enter(string user, long bytes, long deadlineTick)
     {
         var slot = new Reservation(user, bytes, deadlineTick);
@@ -109,7 +115,10 @@ internal sealed class LogWindow
         return slot;
     }
 
-    /// <param name="lastIndex">The last log index if the write may still be applied; otherwise 0.</param>
+    /// <param name="lastIndex">
+    /// If the write may still be applied, the log's last index; the reservation is then kept until that index is
+    /// applied. Otherwise 0.
+    /// </param>
     public void Leave(Reservation slot, ulong lastIndex = 0)
     {
         lock (_lock)
@@ -130,8 +139,8 @@ internal sealed class LogWindow
     }
 
     /// <summary>
-    /// Delays the release of an abandoned write's reservation until the index is applied. Otherwise clients could
-    /// bypass the limits with short deadlines.
+    /// Keeps the reservation of a timed-out or cancelled write until the given log index has been applied. If it were
+    /// released at once, clients could bypass the limits by using short deadlines.
     /// </summary>
     public void ReleaseOnceApplied(ulong lastIndex, Action release)
     {
@@ -142,7 +151,8 @@ internal sealed class LogWindow
     }
 
     /// <summary>
-    /// Releases abandoned reservations and times out waiters, once per tick. Runs on the replica's thread.
+    /// Once per tick, releases the reservations of timed-out or cancelled writes whose entries have been applied, and
+    /// fails waiting writes whose deadline has passed. Runs on the replica's thread.
     /// </summary>
     public void OnTurn(long tick, NodeStatus status)
     {

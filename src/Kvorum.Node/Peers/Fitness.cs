@@ -11,11 +11,15 @@ internal sealed record Fitness(int Priority, long Sync, long Stall, IReadOnlyLis
     public bool IsDiskFull { get; init; }
 
     /// <summary>
-    /// Whether the member's syncs are slow according to its own <see cref="NodeOptions.SlowSyncMax"/>.
+    /// Whether the member's disk syncs are slow, judged by that member's own <see cref="NodeOptions.SlowSyncMax"/>
+    /// setting.
     /// </summary>
     public bool IsDiskSlow { get; init; }
 
-    /// <summary>Whether the member has yet to apply the commit index that it had at its previous report.</summary>
+    /// <summary>
+    /// Whether the member is slow to apply entries: it has not yet applied up to the commit index that it had at its
+    /// previous report.
+    /// </summary>
     public bool IsBehind { get; init; }
 
     public bool IsDiskWell => !IsDiskFull && !IsDiskSlow;

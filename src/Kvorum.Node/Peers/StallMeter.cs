@@ -1,9 +1,9 @@
 namespace Kvorum.Node;
 
 /// <summary>
-/// Measures how long the process is kept from running, for example by a CPU limit. The replica's loop should run once
-/// per tick, so a longer gap between two iterations (turns) is a stall. Time within a turn is work and is not counted.
-/// Times are in microseconds. Used on the replica's thread.
+/// Measures how long the process is prevented from running, for example by a CPU limit. The replica's loop should run
+/// one iteration (a turn) per tick, so a longer gap between two iterations counts as a stall. Time spent inside an
+/// iteration counts as work, not as a stall. Times are in microseconds. Used on the replica's thread.
 /// </summary>
 internal sealed class StallMeter(long tick)
 {
@@ -40,9 +40,9 @@ internal sealed class StallMeter(long tick)
     }
 
     /// <summary>
-    /// Ends a measurement period (round) and records its stall time. Gaps count in full if they fill half of the
-    /// period, and less if they are rarer. A throttled process stalls in every scheduling period, whereas garbage
-    /// collections are occasional.
+    /// Ends a measurement period and records its stall time. The stall time is the longest gap between loop iterations,
+    /// scaled down if such gaps fill less than half of the period. This distinguishes CPU throttling, which stalls the
+    /// process in every scheduling period, from occasional garbage collections.
     /// </summary>
     public void EndRound(long now)
     {
@@ -50,8 +50,8 @@ internal sealed class StallMeter(long tick)
         var stall = Math.Min(_longest, 2 * _squares / length);
         IsBusy = 2 * _working > length;
 
-        // A stall during a turn is indistinguishable from work, so a busy period cannot show that the stalls have
-        // ended. Report at least the stall time of the last period that was not busy.
+        // A stall inside a loop iteration looks like work, so a busy period may hide stalls. For a busy period, report
+        // at least the stall time of the last period that was not busy.
         _calmStall = IsBusy ? _calmStall : stall;
         Stalls.Add(Math.Max(stall, _calmStall));
         _roundBegunAt = now;

@@ -4,9 +4,9 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Admission control for writes: passes a command through the <see cref="LogWindow"/>, then acts on
-/// <see cref="ProposalGate.Decide"/>. Thread-safe. The simulator runs this code, so every wait must resume on the
-/// executor or on a timer.
+/// Admission control for writes. A command first waits for room in the <see cref="LogWindow"/>, which limits the writes
+/// in flight. It is then proposed, delayed or refused, as <see cref="ProposalGate.Decide"/> determines. Thread-safe.
+/// The simulator runs this code, so every wait must resume on the executor or on a timer.
 /// </summary>
 /// <param name="catchUp">Completes once this node has applied every entry that was committed before the call.</param>
 internal sealed class Admission(
@@ -20,7 +20,10 @@ internal sealed class Admission(
 
     public ProposalGate Gate => gate;
 
-    /// <summary>Called for each write that has to wait, with the resource that it waits for and its user.</summary>
+    /// <summary>
+    /// Called for each write that has to wait. The arguments are the resource that the write waits for, and the user
+    /// who sent it.
+    /// </summary>
     public Action<LoadResource, string>? OnWait { get; set; }
 
     public Task<CommandResult> ProposeAsync(
@@ -41,8 +44,8 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// Returns the key of a user's second queue, in which lease renewals bypass that user's other writes. It cannot
-    /// collide with a user name, which never contains a line break.
+    /// Returns the name of a separate queue for a user's lease renewals, so that they do not wait behind that user's
+    /// other writes. The name cannot collide with a user name, which never contains a line break.
     /// </summary>
     private static string RenewalQueueOf(string user) => user + '\n';
 
@@ -78,8 +81,9 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// Submits the command at once if the local state admits it, and otherwise catches up and decides again. A lagging
-    /// node could refuse because of outdated state, or underestimate a deleted range.
+    /// Submits the command at once if this node's current state allows it. Otherwise waits for the node to catch up and
+    /// decides again, because a lagging node could refuse on the basis of outdated state, or underestimate the size of
+    /// a range to delete.
     /// </summary>
     private Task<CommandResult> AdmitAsync(
         Command command, ProposalTimeline? timeline, TimeSpan timeout, CancellationToken cancel)
@@ -104,8 +108,8 @@ internal sealed class Admission(
         var cost = gate.CostOf(command);
         for (var hasWaited = false; _stopReason is null; hasWaited = true)
         {
-            // A command with a client session always needs a preview from the applier, because only the applier can
-            // detect that it is a retry.
+            // If the command has a client session, always ask the applier to preview it against the current state. Only
+            // the applier can detect that the command is a retry.
             var decision = command.Session is null ? gate.Decide(command, cost, null) : new(GateAction.Preview);
             if (decision.Action is GateAction.Preview)
             {
@@ -173,8 +177,9 @@ internal sealed class Admission(
     }
 
     /// <param name="outgrowsEntry">
-    /// Whether applying the command can use far more memory than its log entry. If so, and the caller times out or
-    /// cancels, the reservation is kept until the entries now in the log are applied.
+    /// Whether applying the command can use far more memory than the size of its log entry. If so, and the caller times
+    /// out or cancels, the memory stays reserved until all entries that are in the log at that moment have been
+    /// applied.
     /// </param>
     private void ReleaseAfter(Task end, string account, CommandCost cost, bool outgrowsEntry) => _ = end.ContinueWith(
         _ =>

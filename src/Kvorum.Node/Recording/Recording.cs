@@ -16,8 +16,8 @@ namespace Kvorum.Node;
 public sealed class Recording
 {
     /// <summary>
-    /// The capacity in bytes, unless 1/96 of the available memory is less. At typical rates it holds more than half an
-    /// hour.
+    /// The recording's maximum size in bytes. The actual capacity is this or 1/96 of the available memory, whichever is
+    /// less. At typical event rates, this size holds more than half an hour of events.
     /// </summary>
     public const int BytesMax = 16 * 1024 * 1024;
 
@@ -25,19 +25,27 @@ public sealed class Recording
     public const int EventBytesMax = 64 * 1024;
 
     /// <summary>
-    /// The most bytes that one call of <see cref="Read"/> copies, since recording is blocked meanwhile.
+    /// The maximum number of bytes that one call of <see cref="Read"/> copies. It is limited because no events can be
+    /// recorded during the copy.
     /// </summary>
     public const int ReadBytesMax = 256 * 1024;
 
     /// <summary>
-    /// The share of the capacity for peer messages, which have their own buffer so that they cannot evict other events.
+    /// The part of the capacity, in bytes, that is set aside for peer messages. They have their own buffer, so that
+    /// they cannot evict other events.
     /// </summary>
     private const int MessageBytesMax = 6 * 1024 * 1024;
 
-    /// <summary>The capacity for copies of election and failure events, which must outlast routine events.</summary>
+    /// <summary>
+    /// The size of the separate buffer that keeps copies of election and failure events, so that they remain available
+    /// after routine events have been overwritten.
+    /// </summary>
     private const int HistoryBytesMax = 2 * EventBytesMax;
 
-    /// <summary>The space for the fields "t", "n", "i" and "k", excluding the node's name.</summary>
+    /// <summary>
+    /// The bytes reserved for the JSON fields that every event has ("t", "n", "i" and "k"), not counting the node's
+    /// name.
+    /// </summary>
     private const int HeadBytes = 256;
 
     /// <summary>The interval at which a node records its full state, so that a reader can start at any point.</summary>
@@ -92,12 +100,18 @@ public sealed class Recording
         }
     }
 
-    /// <summary>Entries whose index is a multiple of this are timed; 0 while the recording has no reader.</summary>
+    /// <summary>
+    /// The sampling interval for measuring the latency of log entries: an entry is timed if its index is a multiple of
+    /// this value. It is 0, for no timing, while nobody reads the recording.
+    /// </summary>
     public ulong TimingStride { get; internal set; }
 
-    /// <summary>Adds an event on behalf of the node's host.</summary>
+    /// <summary>Adds an event that comes from the server hosting the node, not from the replica.</summary>
     /// <param name="kind">The event's kind, in lowercase letters and "-".</param>
-    /// <param name="write">Writes the event's own fields. The fields t, n, i and k are added automatically.</param>
+    /// <param name="write">
+    /// Writes the JSON fields that are specific to this event. The common fields (t, n, i and k) are added
+    /// automatically.
+    /// </param>
     /// <exception cref="ArgumentException">
     /// The event is larger than <see cref="EventBytesMax"/>; nothing of it is kept.
     /// </exception>
@@ -177,8 +191,8 @@ public sealed class Recording
     }
 
     /// <summary>
-    /// Returns the <c>after</c> argument for <c>Read</c> that yields at least the last <paramref name="span"/> of
-    /// events, starting with a full state. Returns 0 if no full state is that old.
+    /// Returns the sequence number to pass to <c>Read</c> as <c>after</c>, in order to get the events of at least the
+    /// last <paramref name="span"/>, starting with a full state. Returns 0 if no recorded full state is that old.
     /// </summary>
     public long After(TimeSpan span)
     {
@@ -233,9 +247,10 @@ public sealed class Recording
     }
 
     /// <summary>
-    /// Adds the replica's state. An oversized state is skipped, because an exception would stop the replica.
+    /// Records the replica's state. A state that is too large is silently skipped, because throwing an exception would
+    /// stop the replica.
     /// </summary>
-    /// <param name="fields">An object with the event's own fields.</param>
+    /// <param name="fields">A JSON object with the fields that are specific to this event.</param>
     /// <param name="isFull">Whether this is the full state rather than a delta.</param>
     internal void AddState(ReadOnlySpan<byte> fields, bool isFull)
     {
@@ -255,8 +270,8 @@ public sealed class Recording
     }
 
     /// <summary>Adds an event of the replica, unless it is too large.</summary>
-    /// <param name="fields">An object with the event's own fields.</param>
-    /// <param name="isHistory">Also keep it for <see cref="ReadHistory"/>.</param>
+    /// <param name="fields">A JSON object with the fields that are specific to this event.</param>
+    /// <param name="isHistory">Whether to also keep the event for <see cref="ReadHistory"/>.</param>
     internal void Add(ReadOnlySpan<byte> kind, ReadOnlySpan<byte> fields, bool isHistory = false)
     {
         if (!Fits(fields))
@@ -269,8 +284,8 @@ public sealed class Recording
             var now = Micros();
             if (_fullState.Length > 0 && IsOlder(now, 2 * FullStateInterval))
             {
-                // The replica has stopped recording states. Repeat its last full state, so that a reader can start
-                // here.
+                // The replica has not recorded a full state for a long time. Repeat the last one, so that a reader of
+                // the recording can start from this point.
                 Append("state"u8, _fullState, now, isFull: true);
             }
 

@@ -5,13 +5,13 @@ namespace Kvorum.Node;
 
 /// <summary>
 /// Compacts the oldest history when this node's quota, memory or disk would otherwise run out, or when its clients need
-/// the memory. Every member proposes compactions for its own limits, so the member with the tightest limit decides.
-/// Used on the replica's thread.
+/// the memory. Every member proposes compactions for its own limits, so the member with the tightest limit determines
+/// how much history is kept. Used on the replica's thread.
 /// </summary>
 /// <remarks>
-/// A step is 1/32 of the limit. When the data comes within two steps of the limit, it is trimmed to three steps below
-/// it. Watchers and paginated reads may need recent history, so that is dropped only within one step of the limit, or
-/// for a write that waits at the <see cref="ProposalGate"/>.
+/// When the data exceeds 30/32 of the limit, it is trimmed to 29/32. Watchers and paginated reads may need recent
+/// history, so recent history is dropped only when the data exceeds 31/32 of the limit, or when a write is waiting for
+/// space at the <see cref="ProposalGate"/>.
 /// </remarks>
 internal sealed class HistoryTrimmer(
     NodeOptions options, ReplicaLog log, ReplicaState state, ReplicaRequests requests, ReplicaDiagnostics diagnostics)
@@ -30,8 +30,8 @@ internal sealed class HistoryTrimmer(
     private Task<long>? _found;
 
     /// <summary>
-    /// The revision of the last compaction proposed, and the tick of that proposal or of the last query for a revision.
-    /// The proposal may have been lost.
+    /// <c>Revision</c> is the revision of the last proposed compaction; that proposal may have been lost. <c>Tick</c>
+    /// is when the trimmer last proposed a compaction or asked the applier which revision to compact at.
     /// </summary>
     private (long Revision, long Tick) _last = (0, long.MinValue / 2);
 
@@ -45,12 +45,13 @@ internal sealed class HistoryTrimmer(
 
     private long _nextLog;
 
-    /// <summary>Returns the limit at which trimming leaves the given number of bytes.</summary>
+    /// <summary>Returns the size limit for which trimming would reduce the data to the given number of bytes.</summary>
     public static long LimitThatKeeps(long bytes) => bytes / (StepsPerLimit - 3) * StepsPerLimit;
 
     /// <summary>
-    /// Returns the revision to compact at, or 0 for none. It runs on the applier's thread, which may have dropped the
-    /// rows of an earlier compaction since the measurement. Those bytes must not be freed again from newer history.
+    /// Returns the revision to compact at in order to free the given bytes, or 0 if no compaction is needed. Runs on
+    /// the applier's thread. Since the data was measured, the applier may have dropped rows for an earlier compaction.
+    /// Those bytes are subtracted from the amount to free, so that no more history is dropped than necessary.
     /// </summary>
     /// <param name="measuredBytes">The size of the data from which <paramref name="bytesToFree"/> was computed.</param>
     public static long FindCompaction(KvMachine machine, long bytesToFree, long measuredBytes)
@@ -66,8 +67,8 @@ internal sealed class HistoryTrimmer(
         var engineBytesMax = state.Memory.ForEngine(raft);
         if (state.Applier.IsShortOfMemory || now < _packsUntil || _engine.BytesUsed > engineBytesMax)
         {
-            // Wake the applier to retry maintenance: writers are waiting for memory, and the engine is not notified
-            // when a reader releases its view.
+            // Writers are waiting for memory, so wake the applier to retry the engine's maintenance. This polling is
+            // needed because the engine is not notified when a reader releases a view and its memory can be freed.
             state.Worker.Wake();
         }
 
@@ -121,10 +122,12 @@ internal sealed class HistoryTrimmer(
     }
 
     /// <summary>
-    /// Returns the limit for the data size and the resource that imposes it. Also updates the engine's limit for unused
-    /// space.
+    /// Returns the limit on the data size, and the resource that imposes it (quota, memory or disk). Also updates the
+    /// limit on how much unused space the engine may keep.
     /// </summary>
-    /// <param name="engineBytesMax">The memory available to an in-memory engine after the clients' share.</param>
+    /// <param name="engineBytesMax">
+    /// The memory that is left for an in-memory engine after subtracting the clients' share.
+    /// </param>
     private (long Bytes, string Resource) Limit(long now, long engineBytesMax)
     {
         var quota = options.QuotaOf(state.Machine);
@@ -146,7 +149,8 @@ internal sealed class HistoryTrimmer(
 
     private void RecordAge(long now, RaftNode raft)
     {
-        // Take no samples during the replay at startup, since those revisions were written earlier.
+        // Do not record the times of revisions while the log is replayed at startup, because those revisions were
+        // originally written earlier.
         var oldest = Math.Max(1, _engine.CompactedRevision);
         if (_times.Samples > 0 || (raft.Leader is not null && _engine.Applied >= raft.LastEntry.Index)
             || now >= options.TicksOf(Recent))

@@ -16,8 +16,8 @@ namespace Kvorum.Node;
 internal sealed class Replica
 {
     /// <summary>
-    /// The most ticks between status updates. They are periodic because some fields change without any input to the
-    /// replica.
+    /// The maximum number of ticks between status updates. The status is also updated periodically, because some of its
+    /// fields change without any input to the replica.
     /// </summary>
     private const int StatusTicksMax = 10;
 
@@ -28,8 +28,8 @@ internal sealed class Replica
     private const int RenewalBytes = 256;
 
     /// <summary>
-    /// Once applying has stalled for the election timeout divided by this number, committed lease renewals are
-    /// acknowledged before they are applied.
+    /// If applying entries has stalled for this fraction of the election timeout (4 means a quarter), committed lease
+    /// renewals are acknowledged without waiting for them to be applied.
     /// </summary>
     private const int EarlyRenewalDivisor = 4;
 
@@ -53,8 +53,8 @@ internal sealed class Replica
     private readonly MemberRecord[] _contacts;
 
     /// <summary>
-    /// The end of the log to replay at startup, or 0 if that log fits in memory. Log growth triggers no snapshot until
-    /// this index is applied, because writing a snapshot would delay the replay's disk reads.
+    /// The last index of the log to replay at startup, or 0 if that log fits in memory. Until this index is applied, no
+    /// snapshot is taken because of log growth, since writing a snapshot would delay the replay's disk reads.
     /// </summary>
     private readonly LogIndex _replayEnd;
 
@@ -68,7 +68,10 @@ internal sealed class Replica
     private ulong _incarnation;
     private long _now;
 
-    /// <param name="now">The initial logical time: the ticks that passed during a log repair, or 0.</param>
+    /// <param name="now">
+    /// The initial logical time, in ticks. It is 0 unless a log repair ran at startup, in which case it is the repair's
+    /// duration.
+    /// </param>
     /// <param name="incarnation">The id of the data directory that this node has presented in its handshakes.</param>
     public Replica(
         NodeOptions options, RaftNode raft, TimeProvider time, TickClock clock, long now, ulong incarnation,
@@ -196,8 +199,8 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Whether to publish a status: immediately after a change of leader or role, and otherwise on a tick if there was
-    /// activity or the last status is old.
+    /// Whether to publish a new status. One is published immediately after a change of leader or role. Otherwise one is
+    /// published on a tick, if there has been activity or the previous status is too old.
     /// </summary>
     private bool IsStatusDue(long ticks, bool hasOtherLeader)
     {
@@ -224,7 +227,8 @@ internal sealed class Replica
             _peers.Ledger.Promises.Record(message, _raft);
             if (message is RequestVote { Candidate.PeerUrl: var url })
             {
-                // A member whose address changed gets no heartbeats, so it campaigns, which reveals its new address.
+                // Learn the candidate's address from its vote request. A member whose address has changed receives no
+                // heartbeats, so it starts an election, and its request carries the new address.
                 _peers.Transport.SuggestPeerUrl(message.From.Value, url);
             }
         }
@@ -235,7 +239,7 @@ internal sealed class Replica
         else if (input is Standing own && own.Incarnation != _incarnation)
         {
             _incarnation = own.Incarnation;
-            _reachable = null; // Reconnect, so that the peers see the new incarnation.
+            _reachable = null; // Reconnect, so that peers see the new data directory id.
             _peers.Transport.SetPeers([]);
         }
     }
@@ -301,8 +305,9 @@ internal sealed class Replica
 
     private void TimeLeases()
     {
-        // Leases are extended for periods in which clients could not renew them, such as when the leader's disk is
-        // full. A follower cannot see that disk and uses its own as an estimate, since disks tend to fill up together.
+        // Extend leases by any time during which clients could not renew them, for example because the leader's disk
+        // was full. A follower cannot see the leader's disk, so it goes by its own, since the members' disks tend to
+        // fill up together.
         var isLeader = _raft.Role is Role.Leader;
         var isRenewable = isLeader ? _log.Space.Admits(RenewalBytes) : _raft.Leader is not null && !_log.Space.IsFull;
         var applyTicks = _applyRounds.Tick(_raft.CommitIndex, _raft.AppliedIndex);
@@ -350,8 +355,9 @@ internal sealed class Replica
         _hasActivity |= hasChanged;
         _requests.Relay.Tick(_now, _raft.Leader?.Value, detector.IsLagging);
 
-        // On an impaired node, fail the waiting requests early, so that clients can try another member. Writes that
-        // only wait for a stalled apply are spared: they are committed, so their results are worth waiting for.
+        // If this node is impaired (for example, its disk has stalled), fail waiting requests early, so that clients
+        // can try another member. Do not fail writes if only applying has stalled: they are committed, so their results
+        // are worth waiting for.
         if (detector.IsRefusing && (hasChanged || _now % _options.ElectionTicks == 0))
         {
             _requests.Reads.Expire(_now + detector.PatienceTicks, new NodeImpairedException(detector.Impairment));
@@ -363,9 +369,9 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Whether requests can be sent to the leader. A follower may receive the leader's messages before its own outgoing
-    /// connection is up, and Raft cannot see that. A request forwarded at that time would be lost, because it is never
-    /// resent.
+    /// Whether requests can be sent to the leader. A follower may learn of the leader before its own connection to the
+    /// leader is up, and Raft cannot see that the connection is missing. A request forwarded during that time would be
+    /// lost, because forwarded requests are never resent.
     /// </summary>
     private bool CanReachLeader() => _raft.Leader is { } leader
         && (leader == _raft.Node || !_peers.Transport.ReportsConnections
@@ -452,8 +458,8 @@ internal sealed class Replica
             _requests.Proposals.OnForwarded(effects.Forwarded[i]);
         }
 
-        // Publish a new membership before its entry can be applied, so that the status after a linearizable read
-        // includes it.
+        // Publish a status with the new membership before the membership entry can be applied. A caller that checks the
+        // status after a linearizable read then sees the new membership.
         if (!ReferenceEquals(_published, _raft.Membership))
         {
             Publish();
@@ -491,9 +497,9 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Passes one input to Raft. On a leader, it also sets the index that a restarted node must apply before it serves
-    /// local reads. The leader's first commit serves for that, since it covers all entries committed before its
-    /// election (paper §8).
+    /// Passes one input to Raft. When a leader advances its commit index, this also sets the index that the node must
+    /// apply after a restart before it serves serializable reads. The leader's first commit is a safe choice for that
+    /// index, because it covers all entries committed before the election (paper §8).
     /// </summary>
     private Effects StepCore(Input input)
     {
@@ -523,9 +529,9 @@ internal sealed class Replica
     }
 
     /// <summary>
-    /// Durably gives up this node's vote if Raft found that it has lost acknowledged entries. This must happen before
-    /// the loss is reported to the leader. The leader then forgets those acknowledgements, so after a restart this node
-    /// could not detect the loss again.
+    /// Durably records that this node may not vote, if Raft has found that the node lost entries it had acknowledged.
+    /// This must happen before the loss is reported to the leader. Once told, the leader forgets those
+    /// acknowledgements, so this node could not detect the loss again after a restart.
     /// </summary>
     private void GiveUpVote(Effects effects)
     {
@@ -549,7 +555,7 @@ internal sealed class Replica
         switch (input)
         {
             case SnapshotTaken or SnapshotInstalled:
-                // Truncate the files to the log start that Raft has chosen.
+                // Delete the part of the on-disk log that precedes the first index Raft still keeps.
                 _log.Truncate(_raft.LogStart, isUrgent: input is SnapshotInstalled);
                 if (input is SnapshotInstalled installed && _log.Snapshots.NeedsSuccessor(installed.Snapshot))
                 {

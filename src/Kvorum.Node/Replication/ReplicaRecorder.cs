@@ -23,11 +23,15 @@ internal sealed class ReplicaRecorder
     private static readonly TimeSpan MessageInterval = TimeSpan.FromMilliseconds(25);
 
     /// <summary>
-    /// The burst of frequent messages that is recorded after a quiet period, enough for the replies of four peers.
+    /// The maximum burst of sampled messages that can be recorded after a quiet period. It is enough to record one
+    /// reply from each of four peers.
     /// </summary>
     private const int MessagesAtOnceMax = 4;
 
-    /// <summary>Entry timing stops once the recording has not been read for this many state intervals.</summary>
+    /// <summary>
+    /// The latency of log entries is no longer measured once the recording has gone unread for this many times
+    /// <c>StateInterval</c>.
+    /// </summary>
     private const int UnreadIntervalsMax = 10;
 
     private readonly Lock _lock = new();
@@ -77,7 +81,7 @@ internal sealed class ReplicaRecorder
         }
     }
 
-    /// <summary>Records that the log is being repaired, so the replica has not started.</summary>
+    /// <summary>Records that the replica has not started yet because its log is being repaired.</summary>
     public void Mending(string reason, (ulong Term, ulong LastIndex) found)
     {
         lock (_lock)
@@ -167,7 +171,9 @@ internal sealed class ReplicaRecorder
         _silentTicks = raft.ElectionElapsedTicks;
     }
 
-    /// <summary>Enables entry timing only while the recording has a reader, such as an open dashboard.</summary>
+    /// <summary>
+    /// Measures the latency of log entries only while something, such as an open dashboard, is reading the recording.
+    /// </summary>
     private void FollowReaders()
     {
         if (_recording.TakeWasRead())
@@ -195,8 +201,8 @@ internal sealed class ReplicaRecorder
 
             if (EventDescriptions.Of(events[i], _names, silence, _state.IsLeading) is { } note)
             {
-                // Keep repeated pre-votes out of the long-term event history, because a node without a majority starts
-                // and abandons them continuously.
+                // Keep repeated pre-votes out of the long-term event history, because a node that cannot reach a
+                // majority keeps starting and abandoning pre-votes.
                 var isPreVote = events[i] is CampaignStarted { IsPreVote: true };
                 var isRepeat = _hasPreVoted && (isPreVote || events[i] is RoleChanged { Role: Role.Follower });
                 _hasPreVoted = isPreVote || isRepeat;

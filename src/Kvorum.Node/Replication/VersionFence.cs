@@ -6,10 +6,11 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Raises the cluster version in two phases. First every member "fences" its data directory: it durably marks it as
-/// requiring the new version, so that older builds cannot open it. A fence spreads to all peers that support that
-/// version. Then the leader proposes <see cref="SetClusterVersion"/>. A member that is rolled back to an older build
-/// before it is fenced keeps working, and delays the second phase.
+/// Raises the cluster version in two phases. First, every member "fences" its data directory, which means durably
+/// marking it as requiring the new version, so that older builds cannot open it. A fenced member notifies its peers,
+/// and those that support the version fence themselves too. Second, once all members are fenced, the leader proposes
+/// <see cref="SetClusterVersion"/>. A member that is rolled back to an older build before it is fenced keeps working,
+/// but delays the second phase.
 /// </summary>
 internal sealed class VersionFence
 {
@@ -52,7 +53,7 @@ internal sealed class VersionFence
     };
 
     /// <summary>
-    /// Returns the engine file format that a node announced in its last handshake; 0 if there was none.
+    /// Returns the id of the database file format that a node announced in its last handshake; 0 if it announced none.
     /// </summary>
     public ulong FileFormatOf(ulong node)
     {
@@ -73,9 +74,10 @@ internal sealed class VersionFence
 
     /// <summary>Returns the reason to refuse a peer whose build is too old, or null to accept it.</summary>
     /// <remarks>
-    /// A lagging node may not know that the cluster version was raised. By then, every member's data directory requires
-    /// the new version, so an old build can only connect with a directory that this node has not seen. Such a peer must
-    /// therefore support the version that this node's own directory requires.
+    /// If this node is lagging, it may not know that the cluster version has been raised. But the version is raised
+    /// only after every member's data directory requires it, so an old build can then connect only with a data
+    /// directory that this node has not seen. A peer with an unknown directory must therefore support the version that
+    /// this node's own directory requires.
     /// </remarks>
     public string? Refusal(PeerHello hello)
     {
@@ -92,7 +94,7 @@ internal sealed class VersionFence
     /// Records an accepted handshake. If the peer's directory requires a higher version, this node's directory is
     /// marked to require it too, before any of the peer's data arrives.
     /// </summary>
-    /// <returns>Null, or why the connection must be closed.</returns>
+    /// <returns>The reason why the connection must be closed; null if it may stay open.</returns>
     public string? Accept(PeerHello hello)
     {
         lock (_lock)
@@ -127,9 +129,9 @@ internal sealed class VersionFence
     }
 
     /// <summary>
-    /// Whether to drop a message that could give a peer data of a newer version than its directory requires (its
-    /// fence). The leader normally waits for all members' fences, and the handshake refuses old builds. A node that
-    /// connected before it became a member may have escaped both checks.
+    /// Whether to drop a message because it could give a peer data of a newer version than the peer's data directory is
+    /// marked as requiring. Normally the leader waits until every member has marked its directory, and the handshake
+    /// refuses old builds. But a node that connected before it became a member may have escaped both checks.
     /// </summary>
     public bool Withholds(Message message)
     {
@@ -161,10 +163,14 @@ internal sealed class VersionFence
         }
     }
 
-    /// <summary>Advances both phases of an upgrade. Runs on the replica's thread.</summary>
+    /// <summary>
+    /// Advances a cluster upgrade through its two phases: first every data directory is marked as requiring the new
+    /// version, and then the leader proposes that version. Runs on the replica's thread.
+    /// </summary>
     /// <param name="reachable">
-    /// The transport's peers. For a joining node they include the nodes that it was told to contact, because it
-    /// receives no membership until the leader knows which version its directory requires.
+    /// The peers known to the transport. For a joining node, these include the nodes that it was told to contact. That
+    /// is needed because a joining node receives no membership until the leader knows which version the node's data
+    /// directory requires.
     /// </param>
     /// <returns>The command to propose, if any.</returns>
     public SetClusterVersion? Turn(RaftNode raft, ReadOnlySpan<ulong> reachable, long now)
@@ -205,9 +211,9 @@ internal sealed class VersionFence
     private static int SupportedIn(in PeerHello hello) => Math.Max(ClusterVersion.Initial, hello.Versions.Supported);
 
     /// <summary>
-    /// Starts a new cluster at the highest version that all initial members support, once all have connected. A wiped
-    /// member of an existing cluster never does this, because it loses its vote as soon as a peer reports its former
-    /// directory.
+    /// Starts a new cluster at the highest version that all initial members support, once all of them have connected. A
+    /// member of an existing cluster whose disk was wiped never does this: as soon as a peer reports that the member
+    /// had a different data directory before, the member loses its right to vote, which is required here.
     /// </summary>
     private void Bootstrap(ulong node, int supported)
     {
@@ -224,7 +230,7 @@ internal sealed class VersionFence
     {
         try
         {
-            // Log nothing for a new directory, which has no older build to roll back to.
+            // Log that a rollback is no longer possible, except for a new directory, which no older build has used.
             if (_directory.RequireVersion(version) && !_directory.IsNew)
             {
                 Log.DirectoryFenced(_logger, version);

@@ -5,8 +5,8 @@ namespace Kvorum.Node;
 
 /// <summary>A proposal's completion source and deadline.</summary>
 /// <remarks>
-/// Completed only through <see cref="CompletionBatcher"/>, which runs continuations off the replica's threads, many per
-/// work item.
+/// Always completed through <see cref="CompletionBatcher"/>, which keeps continuations off the replica's threads and
+/// runs many of them in one work item.
 /// </remarks>
 /// <param name="askedAt">The timestamp of submission, for latency metrics; 0 to skip them.</param>
 internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : TaskCompletionSource<CommandResult>
@@ -17,8 +17,8 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     public long AskedAt { get; } = askedAt;
 
     /// <summary>
-    /// The command, kept if it may be a retry whose original result was too large for its session to cache. The
-    /// result's rows are then read again.
+    /// The command, kept only if it may be a retry. If the first attempt's result was too large for the session to
+    /// cache, the command is used to read the result's rows again.
     /// </summary>
     public Command? Retryable { get; init; }
 
@@ -26,8 +26,9 @@ internal sealed class PendingProposal(long deadlineTick, long askedAt = 0) : Tas
     public ProposalTimeline? Timeline { get; init; }
 
     /// <summary>
-    /// Whether this is a lease renewal that may also be relayed to the leader, which then sends the result directly.
-    /// Such a renewal need not fail when this node is impaired.
+    /// Whether this is a lease renewal that may also be sent to the leader by a separate path, on which the leader
+    /// replies with the result directly. Such a renewal can still succeed when this node is impaired, so it need not be
+    /// failed early.
     /// </summary>
     public bool IsRelayed { get; set; }
 
@@ -71,13 +72,13 @@ internal sealed class PendingAdmin(MembershipChange? change, bool isDryRun, Node
     /// <summary>The id of the request in flight; 0 before it is sent and after its response.</summary>
     public ulong RequestId { get; set; }
 
-    /// <summary>The leader that was asked last.</summary>
+    /// <summary>The leader to which this request was most recently sent.</summary>
     public NodeId? SentTo { get; set; }
 
-    /// <summary>The first entry of the change, once it is appended.</summary>
+    /// <summary>The first log entry of the membership change; null until the leader has appended it.</summary>
     public EntryId? Entry { get; set; }
 
-    /// <summary>The leader that accepted the transfer.</summary>
+    /// <summary>The leader that accepted the request to transfer leadership.</summary>
     public NodeId? AcceptedBy { get; set; }
 
     /// <summary>The earliest tick for a retry.</summary>

@@ -8,10 +8,14 @@ namespace Kvorum.Node;
 /// </summary>
 internal sealed class ReplicaInbox(int callersMax, long messageBytesMax, NodeMetrics metrics)
 {
-    /// <summary>The most queued peer messages. Further ones are dropped, which Raft treats as network loss.</summary>
+    /// <summary>
+    /// The maximum number of queued peer messages. Further messages are dropped, which Raft treats as network loss.
+    /// </summary>
     public const int MessagesMax = 65_536;
 
-    /// <summary>Commands and messages up to this size still fit when large ones have filled the inbox.</summary>
+    /// <summary>
+    /// Commands and messages up to this size are still accepted when larger ones have filled the inbox.
+    /// </summary>
     private const int SmallBytes = Propose.SmallCommandBytes;
 
     private readonly Lock _lock = new();
@@ -59,7 +63,8 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax, NodeMet
     {
         if (_admins.Count == 0)
         {
-            // No lock is needed: a thread that adds a request then wakes the replica for another turn.
+            // Reading the count without the lock is safe: a thread that adds a request then wakes the replica, which
+            // calls this method again.
             return _noAdmins;
         }
 
@@ -100,8 +105,8 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax, NodeMet
     }
 
     /// <summary>
-    /// Queues a <see cref="ReceiveProgress"/>. The replica need not be woken, since this only postpones timeouts and
-    /// inputs are read before each tick.
+    /// Queues a <see cref="ReceiveProgress"/> without waking the replica. Waking is unnecessary because this input only
+    /// postpones timeouts, and the replica reads its inputs before each tick.
     /// </summary>
     public void AddProgress(ulong peer) => AddMessage(new ReceiveProgress(new NodeId(peer)), bytes: 0);
 
@@ -123,8 +128,8 @@ internal sealed class ReplicaInbox(int callersMax, long messageBytesMax, NodeMet
     }
 
     /// <summary>
-    /// Sets the number of drained reads that are still pending, which count against the limit. Only the replica's
-    /// thread may call it.
+    /// Sets the number of reads that the replica has taken from the inbox but not yet completed. These still count
+    /// towards the inbox's limit on reads. Only the replica's thread may call this.
     /// </summary>
     public void HoldReads(int reads)
     {

@@ -6,7 +6,9 @@ namespace Kvorum.Node;
 /// </summary>
 public sealed class DurationHistogram
 {
-    /// <summary>The number of sub-buckets, which makes a quantile accurate to an eighth of its bucket.</summary>
+    /// <summary>
+    /// The number of sub-buckets per bucket. An estimated quantile is thus accurate to an eighth of a bucket's width.
+    /// </summary>
     private const int PartsPerBucket = 8;
 
     private readonly long[] _parts = new long[(BoundsMicroseconds.Length + 1) * PartsPerBucket];
@@ -136,7 +138,9 @@ public sealed class NodeMetrics
     public long ProposalsAccepted;
     public long ProposalsFailed;
 
-    /// <summary>Writes that had to wait because earlier large or expensive writes were not applied yet.</summary>
+    /// <summary>
+    /// The number of writes that had to wait because earlier large or expensive writes had not been applied yet.
+    /// </summary>
     public long ProposalsPaced;
 
     public long ReadsConfirmed;

@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Guards readers' access to the engine. A stopping node disposes its engine while confirmed reads may still be queued,
-/// and those must fail instead of reading a disposed engine.
+/// Guards readers' access to the storage engine. When a node stops, it disposes its engine while reads that have passed
+/// the ReadIndex check may still be queued. Those reads must fail instead of using the disposed engine.
 /// </summary>
 internal sealed class ReadableEngine(IEngine engine)
 {
@@ -27,7 +27,8 @@ internal sealed class ReadableEngine(IEngine engine)
 
     /// <summary>Replaces the state by calling <paramref name="load"/>. Runs on the applier's thread.</summary>
     /// <param name="discardsFirst">
-    /// Whether to discard the old state first, because both do not fit in memory. Readers then wait for the new state.
+    /// Whether to discard the old state before loading, because the old and new states would not fit in memory
+    /// together. Readers then wait for the new state.
     /// </param>
     public void Load(Action load, bool discardsFirst)
     {
@@ -53,7 +54,7 @@ internal sealed class ReadableEngine(IEngine engine)
         {
             Interlocked.Increment(ref _generation);
             var isReplaced = replace();
-            // After an exception the counter stays odd, because the node stops without a valid state.
+            // If replace throws, the counter deliberately stays odd: there is no valid state, and the node stops.
             Interlocked.Increment(ref _generation);
             return isReplaced;
         }
@@ -62,7 +63,10 @@ internal sealed class ReadableEngine(IEngine engine)
     /// <summary>Whether a snapshot is being loaded, so that opening a view would block.</summary>
     public bool IsLoading => int.IsOddInteger(Volatile.Read(ref _generation));
 
-    /// <summary>Throws while a snapshot is loading, so that thousands of requests do not each block a thread.</summary>
+    /// <summary>
+    /// Throws if a snapshot is being loaded. Otherwise thousands of requests could each block a thread until the load
+    /// finishes.
+    /// </summary>
     public void ThrowIfLoading()
     {
         if (IsLoading)

@@ -3,13 +3,15 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// A placeholder for the watch event of an append to a list, used if no up-to-date watcher covers the key. The real
-/// event would contain the key's entire list. A watcher that needs it later loads it from the store, on its own thread.
+/// A placeholder for the watch event of an append to a list. The real event would contain the key's entire list, so a
+/// placeholder is used if no up-to-date watcher is watching the key. A watcher that needs the event later loads it from
+/// the store, on that watcher's own thread.
 /// </summary>
 internal static class DeferredEvent
 {
     /// <summary>
-    /// The version that identifies an event as a placeholder. Its value then holds only the list's length in bytes.
+    /// The special version that marks an event as a placeholder for a list value that is loaded later. A placeholder's
+    /// value holds only the list's length in bytes.
     /// </summary>
     private const long NoVersion = -1;
 
@@ -22,7 +24,10 @@ internal static class DeferredEvent
         new KeyValue(row.Key.ToArray(), BitConverter.GetBytes(row.ValueLength), 0, row.Header.Mod.Main, NoVersion, 0),
         IsDelete: false);
 
-    /// <summary>Returns an event's size as delivered, which for a placeholder is its size after loading.</summary>
+    /// <summary>
+    /// Returns the size that an event will have when it is delivered. For a placeholder, whose value has not been
+    /// loaded yet, this includes the size of that value.
+    /// </summary>
     public static int LoadedBytes(KeyEvent change) =>
         change.Bytes + (change.Row.Version == NoVersion ? BitConverter.ToInt32(change.Row.Value) - sizeof(int) : 0);
 
@@ -58,7 +63,8 @@ internal static class DeferredEvent
             {
                 if (loaded.Revision != batch[index].Revision)
                 {
-                    // The event is gone: compaction keeps only a key's last write in the compacted revision.
+                    // Compaction has removed the event: of a key's writes in the compacted revision, only the last is
+                    // kept.
                     return false;
                 }
 

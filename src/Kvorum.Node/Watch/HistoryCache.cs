@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Node;
 
 /// <summary>
-/// Caches the latest history scans, so that watchers of the same range share them. A scan may have to skip many changes
-/// of other keys, and after a failover many watchers resume at once. Thread-safe.
+/// Caches the results of recent history scans, so that watchers of the same range can share them. This matters because
+/// a scan may have to skip many changes to other keys, and many watchers resume at once after a failover. Thread-safe.
 /// </summary>
 internal sealed class HistoryCache(long bytesMax)
 {

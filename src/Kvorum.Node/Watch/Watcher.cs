@@ -33,18 +33,21 @@ public sealed class Watcher : IDisposable
     internal long Next { get; set; }
 
     /// <summary>
-    /// The revision up to which all events had been delivered, as of the last time that the watcher fell behind or read
-    /// events to catch up.
+    /// The revision up to which all events are known to have been delivered. It is updated only when the watcher falls
+    /// behind or reads events to catch up.
     /// </summary>
     internal long Taken { get; set; }
 
     /// <summary>Whether <see cref="Take"/> has been called before.</summary>
     internal bool HasTaken { get; set; }
 
-    /// <summary>Whether the watcher is in the hub's index, so that new events are put into its queue.</summary>
+    /// <summary>
+    /// Whether the watcher has caught up and is registered in the <c>WatchHub</c>'s index, so that new events are added
+    /// directly to its queue.
+    /// </summary>
     internal bool IsSynced { get; set; }
 
-    /// <summary>A unique number that orders the watchers with the same start key in the index.</summary>
+    /// <summary>A unique number that breaks ties in the hub's index between watchers with the same start key.</summary>
     internal ulong IndexNumber { get; set; }
 
     internal bool IsClosed { get; set; }
@@ -61,7 +64,9 @@ public sealed class Watcher : IDisposable
     /// <returns>The watcher's progress.</returns>
     public WatchProgress Take(List<KeyEvent> events) => _hub.Take(this, events);
 
-    /// <summary>The revision up to which all events have been taken. Thread-safe.</summary>
+    /// <summary>
+    /// The revision up to which <see cref="Take"/> has returned all of this watcher's events. Thread-safe.
+    /// </summary>
     public long CurrentRevision => _hub.CurrentRevision(this);
 
     /// <summary>Ends the watch. Thread-safe.</summary>
@@ -92,8 +97,9 @@ public sealed class Watcher : IDisposable
 /// <param name="Revision">All events up to this revision have been delivered.</param>
 /// <param name="IsCurrent">The watcher has every event that this node has applied.</param>
 /// <param name="CompactedRevision">
-/// If not 0, the watch is cancelled, and this is the first revision from which a new watch can start. Either the
-/// revisions that it needed are compacted, or the events of the preceding revision are too large for the node's memory.
+/// If not 0, the watch has been cancelled, and this is the first revision from which a new watch can start. A watch is
+/// cancelled if the revisions it needs have been compacted, or if the events of one revision (the one just before this)
+/// are too large for the node's memory.
 /// </param>
 public readonly record struct WatchProgress(long Revision, bool IsCurrent, long CompactedRevision)
 {

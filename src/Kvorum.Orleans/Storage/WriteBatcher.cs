@@ -4,9 +4,9 @@ using Kvorum.Client;
 namespace Kvorum.Orleans;
 
 /// <summary>
-/// Sends concurrent writes as one request of nested transactions, each of which succeeds or fails independently. This
-/// saves the per-request overhead, which far exceeds the cost of a write. There is no timer: writes accumulate only
-/// while others are in flight, and at most one batch waits.
+/// Batches concurrent writes into one request of nested transactions, each of which succeeds or fails independently.
+/// This saves the per-request overhead, which far exceeds the cost of a write. Writes are never delayed by a timer:
+/// they accumulate only while earlier requests are in flight, and at most one batch is waiting at a time.
 /// </summary>
 internal sealed class WriteBatcher(KvorumClient client)
 {
@@ -99,10 +99,14 @@ internal sealed class WriteBatcher(KvorumClient client)
         Send(batch);
     }
 
-    /// <summary>Gives every write that is still awaited its result or exception, and never throws.</summary>
+    /// <summary>
+    /// Commits the writes that have not been cancelled, and completes each write's task with its result or exception.
+    /// Never throws.
+    /// </summary>
     private async Task CompleteAsync(Write[] batch)
     {
-        // Skip cancelled writes, because the caller's next change may already have been applied.
+        // Skip cancelled writes. The caller may have made a later change since cancelling, and this write must not be
+        // applied after that change.
         batch = Array.FindAll(batch, write => !write.IsCancelled);
         if (batch.Length == 0)
         {
@@ -133,7 +137,7 @@ internal sealed class WriteBatcher(KvorumClient client)
         catch (Exception e)
         {
             Array.ForEach(batch, write => write.TrySetException(e));
-            // Observe the exception, in case the caller has cancelled.
+            // Mark each task's exception as observed, because a caller that has cancelled will never await its task.
             Array.ForEach(batch, write => _ = write.Task.Exception);
         }
     }

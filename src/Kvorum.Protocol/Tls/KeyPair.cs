@@ -133,7 +133,7 @@ public static class KeyPair
                 }
                 catch (Exception error) when (error is CryptographicException or ArgumentException)
                 {
-                    // The format is wrong, or the key does not match. Try the next.
+                    // The format is wrong, or the key does not match the certificate. Try the next format or key.
                 }
             }
         }

@@ -17,15 +17,16 @@ public sealed partial class Membership
         new(_voters, _outgoing, _learners.Where(other => other != node), _learnersNext, _members, RemovedWith([node]));
 
     /// <summary>
-    /// Returns the joint membership that removes a voter. If a learner was to replace that voter, its <c>Replaces</c>
-    /// is cleared.
+    /// Returns the joint membership that removes a voter. If a learner was meant to replace that voter, the learner's
+    /// <c>Replaces</c> property is cleared.
     /// </summary>
     internal Membership WithoutVoter(NodeId node) => new(
         _voters.Where(other => other != node), _voters, _learners, [],
         _members.Select(member => member.Replaces == node ? member with { Replaces = null } : member), _removed);
 
     /// <summary>
-    /// Returns the joint membership that demotes a voter which lost data, and marks it for automatic promotion.
+    /// Returns the joint membership that demotes a voter to a learner after it has lost data. The member is marked to
+    /// be promoted again automatically.
     /// </summary>
     internal Membership WithDemoted(NodeId node) => new(
         _voters.Where(other => other != node), _voters, _learners, [node],

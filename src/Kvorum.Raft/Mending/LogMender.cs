@@ -65,8 +65,9 @@ public sealed class LogMender
     public MendedLog? Mended { get; private set; }
 
     /// <summary>
-    /// Whether to abandon the repair: this node was removed, or the repair is stuck while a leader has a majority
-    /// without this node. The node must then give up its vote, and receives the leader's log by normal replication.
+    /// Whether to abandon the repair. That is the case if this node was removed from the cluster, or if the repair is
+    /// stuck and the cluster has a leader without needing this node's vote. The node must then give up its right to
+    /// vote, and receives the leader's log by normal replication.
     /// </summary>
     public bool IsHopeless => Mended is null
         && (_isRemoved || (IsLeaderHeard && _now - StuckSince >= GiveUpTicks && (HasLeaderRefused || IsTooLarge)));
@@ -93,8 +94,8 @@ public sealed class LogMender
     private long StuckSince => Math.Max(_leaderSince, _progressAt);
 
     /// <summary>
-    /// Whether the leader has replied, since the last progress, that it lacks the entries, or cannot be asked because
-    /// it is not a known peer.
+    /// Whether the leader cannot supply the missing entries. Either it has replied that it lacks them, and the repair
+    /// has made no progress since, or it is not a known peer and so cannot be asked.
     /// </summary>
     private bool HasLeaderRefused => _leaderRefusedAt >= StuckSince || !_peers.Contains(_leader);
 
@@ -202,14 +203,14 @@ public sealed class LogMender
     {
         if (_timedOut.Remove(reply.From) && reply.From != Asked)
         {
-            // This reply arrived after its request timed out, so double the timeout. Otherwise every reply on a slow
-            // link would arrive too late.
+            // This reply arrived after its request had timed out, so double the timeout. Without this back-off, every
+            // reply on a slow link would arrive too late.
             _backOffTicks = Math.Min(2 * RetryTicks, 2 * _options.LeaderSilenceTicksMax);
         }
 
         if (reply.Before != First.Id || reply.From != Asked)
         {
-            return null; // The reply is stale: the tail has grown since, or another peer was asked.
+            return null; // Stale: entries were recovered since, or another peer was asked.
         }
 
         if (reply.Result is not MendResult.Found || (reply.Entries.IsEmpty && _tail.Previous is not null))
@@ -230,7 +231,9 @@ public sealed class LogMender
         return Mended is null ? Ask(reply.From) : null;
     }
 
-    /// <summary>Accepts the reply's entries if they fit the last request, and returns whether they did.</summary>
+    /// <summary>
+    /// Accepts the reply's entries if they are a valid answer to the last request. Returns whether they were accepted.
+    /// </summary>
     private bool TryTake(MendReply reply)
     {
         var entries = reply.Entries.Span;
@@ -244,7 +247,8 @@ public sealed class LogMender
 
         if (_pending.Count == 0 || _pending[^1].Id != reply.Previous)
         {
-            // The reply does not continue the pending entries (this peer's log may start later), so start over from it.
+            // The reply's entries do not directly follow those fetched so far, perhaps because this peer's log starts
+            // later. Discard the fetched entries and start again with this reply.
             _pending.Clear();
             _beforePending = reply.Previous;
         }
@@ -266,7 +270,8 @@ public sealed class LogMender
     }
 
     /// <summary>
-    /// Prepends the local ranges that provably precede the tail, and completes the repair if nothing is missing.
+    /// Extends the log's intact tail backwards with the earlier intact ranges of the local log that contain the tail's
+    /// preceding entry. Completes the repair if no entries are then missing.
     /// </summary>
     private void Join()
     {
@@ -278,8 +283,9 @@ public sealed class LogMender
 
         if (_tail.Previous is { } start)
         {
-            // Drop the local ranges that reach the index before the tail. They do not contain the tail's predecessor,
-            // so the lost records must have overwritten them.
+            // Drop the earlier ranges that extend to the index just before the tail, or beyond it. None of them
+            // contains the entry that really precedes the tail, so they are obsolete: the lost log records must have
+            // overwritten their entries.
             _earlier.RemoveAll(run => LastOf(run).Index >= start.Index);
             if (start.Index <= _covered)
             {
@@ -295,8 +301,8 @@ public sealed class LogMender
 
     /// <summary>Validates the repaired log's indexes and terms before it replaces the corrupt log.</summary>
     /// <param name="start">
-    /// The entry before the first. Its term may exceed the stored term, if a snapshot became durable before the term
-    /// did.
+    /// The id of the entry that precedes the first of the entries. Its term may be higher than the node's persisted
+    /// current term, if a snapshot reached the disk before that term did.
     /// </param>
     private MendedLog Checked(EntryId start, IReadOnlyList<LogEntry> entries)
     {
@@ -327,7 +333,8 @@ public sealed class LogMender
     }
 
     /// <summary>
-    /// Serves a peer's repair request from the intact ranges, which may hold the entries that the peer lacks.
+    /// Answers a peer's repair request from the intact parts of this node's damaged log, which may hold the entries
+    /// that the peer lacks.
     /// </summary>
     private MendReply Respond(MendRequest request)
     {
@@ -374,8 +381,8 @@ public sealed class LogMender
         new(_options.Group, _options.Node, request.From, _hardState.Term, result, request.Before, previous, entries);
 
     /// <summary>
-    /// Returns the range in a form that has a known predecessor. If the predecessor is unknown, the range's first entry
-    /// is removed and serves as the predecessor. Returns null if no entry would then remain.
+    /// Returns a range of log entries for which the id of the preceding entry is known. If the given range lacks that
+    /// id, its first entry is removed and used as the preceding entry. Returns null if no entry would then remain.
     /// </summary>
     private static LogRun? WithPrevious(LogRun run) => run switch
     {

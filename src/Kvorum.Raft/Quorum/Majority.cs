@@ -3,13 +3,15 @@ namespace Kvorum.Raft;
 /// <summary>The result of counting votes.</summary>
 internal enum VoteResult : byte
 {
-    /// <summary>Neither side has a majority yet.</summary>
+    /// <summary>
+    /// The election is undecided: too few votes have been granted to win, and too few refused to lose.
+    /// </summary>
     Pending = 0,
 
-    /// <summary>A majority granted.</summary>
+    /// <summary>A majority of the voters granted their vote.</summary>
     Won = 1,
 
-    /// <summary>So many refused that a majority can no longer be reached.</summary>
+    /// <summary>So many voters refused their vote that a majority can no longer be reached.</summary>
     Lost = 2,
 }
 
@@ -20,7 +22,8 @@ internal static class Majority
     public static int Size(int voters) => (voters / 2) + 1;
 
     /// <summary>
-    /// The largest value that a majority of the voters has reached; 0 without voters. Sorts its input.
+    /// Returns the largest value that a majority of the voters have reached or exceeded; 0 if there are no voters.
+    /// Sorts the input in place.
     /// </summary>
     /// <param name="reached">One value per voter: a match index (paper §5.3) or a read round (thesis §6.4).</param>
     public static ulong Reached(Span<ulong> reached)

@@ -18,8 +18,8 @@ public static class EntryCodec
     public static int Size(in LogEntry entry) => HeaderBytes + entry.Payload.Length;
 
     /// <summary>
-    /// Writes length (u32, of the payload), kind (u8), term (u64), index (u64), payload; little-endian. Returns the
-    /// bytes written.
+    /// Writes an entry in little-endian order: payload length (u32), kind (u8), term (u64), index (u64) and payload.
+    /// Returns the number of bytes written.
     /// </summary>
     public static int Encode(in LogEntry entry, Span<byte> output)
     {

@@ -10,9 +10,9 @@ internal static unsafe class NativeHeap
     private static readonly TimeSpan TrimInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Fixes glibc's mmap threshold at its default of 128 KiB. glibc otherwise raises it as large blocks are freed
-    /// (mallopt(3)), after which large cached blocks fragment the per-thread heaps and memory grows beyond the cache's
-    /// size.
+    /// Pins glibc's mmap threshold at its initial value of 128 KiB. By default, glibc raises the threshold as large
+    /// blocks are freed (mallopt(3)). Large blocks of RocksDB's cache would then be allocated from the per-thread
+    /// arenas and fragment them, so that memory use grows beyond the cache's size.
     /// </summary>
     /// <remarks>The setting affects the entire process, so the application must opt in.</remarks>
     public static void PinMmapThreshold()
@@ -27,9 +27,9 @@ internal static unsafe class NativeHeap
     }
 
     /// <summary>
-    /// Starts a timer that returns free pages to the system (malloc_trim(3)). glibc keeps up to eight heaps per core,
-    /// and a node's work moves between threads. Without trimming, each heap would grow to the size of the block cache
-    /// and never shrink.
+    /// Starts a timer that returns free pages to the system (malloc_trim(3)). glibc keeps up to eight malloc arenas per
+    /// core, and a node's work moves between threads, and so between arenas. Without trimming, each arena would grow to
+    /// the size of the block cache and never shrink.
     /// </summary>
     public static IDisposable? StartTrimming()
     {

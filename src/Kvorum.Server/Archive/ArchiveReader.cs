@@ -20,7 +20,7 @@ internal sealed class ArchiveReader(Stream source, string name, ArchiveKey? key)
     private ulong _blocks;
     private bool _hasEnded;
 
-    /// <summary>The stored bytes read so far.</summary>
+    /// <summary>The number of bytes read from the file so far, counted before decryption and decompression.</summary>
     public long Position { get; private set; }
 
     public bool IsAtEnd => _unread.IsEmpty && !ReadBlock();

@@ -4,8 +4,8 @@ using System.Security.Cryptography;
 namespace Kvorum.Server.Archive;
 
 /// <summary>A span of time in which any point can be restored: a full backup and the unbroken log after it.</summary>
-/// <param name="Fulls">Oldest first; at least one.</param>
-/// <param name="End">The last file.</param>
+/// <param name="Fulls">The period's full backups, oldest first. There is at least one.</param>
+/// <param name="End">The period's last file.</param>
 internal sealed record Period(Timeline Timeline, IReadOnlyList<ArchiveFile> Fulls, ArchiveFile End, long Bytes)
 {
     public ArchiveFile Start => Fulls[0];
@@ -18,7 +18,10 @@ internal sealed record Period(Timeline Timeline, IReadOnlyList<ArchiveFile> Full
 /// <param name="NextLog">The first log or gap file after the break; null if only full backups follow.</param>
 internal sealed record Break(ArchiveFile Before, ArchiveFile? NextLog)
 {
-    /// <summary>True if the changes were never archived; false if archived files have disappeared.</summary>
+    /// <summary>
+    /// True if the changes missing at this break were never archived; false if they were archived but the files have
+    /// disappeared.
+    /// </summary>
     public bool IsGap => NextLog is null || (NextLog.Kind is ArchiveFileKind.Gap && NextLog.After <= Before.Last);
 }
 
@@ -27,10 +30,13 @@ internal sealed record Break(ArchiveFile Before, ArchiveFile? NextLog)
 internal sealed record Survey(
     Timeline Timeline, IReadOnlyList<Period> Periods, IReadOnlyList<Break> Breaks, ArchiveFile? Last)
 {
-    /// <summary>The number of log folders in which the survey found files.</summary>
+    /// <summary>The number of the archive's log folders in which files were found.</summary>
     public int Groups { get; init; }
 
-    /// <summary>Whether the newest changes can be restored.</summary>
+    /// <summary>
+    /// Whether the last restorable period extends to the timeline's newest file, so that the newest changes can be
+    /// restored.
+    /// </summary>
     public bool IsComplete => Periods is [.., var period] && period.End.Last >= Last?.Last;
 }
 
@@ -55,7 +61,9 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
             ? new Timeline(store, name, id, created)
             : null;
 
-    /// <summary>The names of the empty files in the timeline's own folder.</summary>
+    /// <summary>
+    /// Returns the names of the marker files, which are the empty files directly in the timeline's folder.
+    /// </summary>
     public IEnumerable<string> Markers(CancellationToken cancel) =>
         Store.ListFiles(Name, cancel).Where(file => file.Bytes == 0).Select(file => file.Name);
 
@@ -84,12 +92,13 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
     ];
 
     /// <summary>
-    /// Enumerates the log files from a log index on, listing one folder at a time. Files of two leaders may overlap.
+    /// Enumerates the archived log files that end at or after the given log index, listing one folder at a time. Files
+    /// that different leaders wrote may contain the same entries.
     /// </summary>
     public IEnumerable<ArchiveFile> LogFrom(ulong index, CancellationToken cancel)
     {
-        // Start two folders before the index. A deposed leader may have created a folder that its successor did not
-        // use, so the entry need not be in the last of them.
+        // Start with the last two folders that begin before the index. The entry is not necessarily in the later one,
+        // because a deposed leader may have created a folder that its successor did not use.
         var groups = Groups(cancel);
         var earlier = groups.Count(group => string.CompareOrdinal(group, GroupFolder(index)) < 0);
         return groups.Skip(earlier - 2).SelectMany(group => Files(group, cancel))
@@ -103,7 +112,8 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
         : null;
 
     /// <summary>
-    /// Estimates the restorable period from only a few listings, by assuming that the log has no breaks.
+    /// Quickly estimates the restorable period by listing only a few folders, on the assumption that the archived log
+    /// has no breaks.
     /// </summary>
     public Survey Outline(CancellationToken cancel)
     {
@@ -132,7 +142,8 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
             groups = file.Folder == nextLog?.Folder ? groups : groups + 1;
             nextLog = file;
 
-            // A gap file holds no entries, so a period can continue only from a full backup at the gap's end.
+            // A gap file only marks a range of entries that was never archived. So a restorable period can continue
+            // past it only from a full backup at the end of that range.
             var from = file.Kind is ArchiveFileKind.Gap ? file.Last : file.After;
             while (fulls.TryPeek(out var full) && full.Last < from)
             {
@@ -171,8 +182,9 @@ internal sealed record Timeline(IArchiveStore Store, string Name, ulong ClusterI
                     breaks.Add(new Break(periods[^1].End, nextLog));
                 }
 
-                // Only a full backup starts a new period. The log file that contains its index, or continues from it,
-                // was processed just before it, so that file (last) may be the period's end.
+                // Only a full backup starts a new period. The period may already extend beyond the backup, to the file
+                // in 'last': the log file that contains the backup's index, or continues from that index, is processed
+                // just before the backup.
                 isOpen = isFull;
                 periods.AddRange(isFull ? [new Period(this, [file], Later(last ?? file, file), file.Bytes)] : []);
             }

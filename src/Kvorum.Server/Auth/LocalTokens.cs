@@ -6,8 +6,9 @@ using Kvorum.Kv;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Issues unreplicated tokens for logins while there is no quorum. Such a token is valid only in this process, until it
-/// expires or the user's password changes, so it grants no more than the password does.
+/// Issues authentication tokens without replicating them, so that users can log in while there is no quorum. Such a
+/// token is valid only in this process, and only until it expires or the user's password changes. It therefore grants
+/// no more access than the password itself.
 /// </summary>
 internal sealed class LocalTokens(TimeSpan lifetime, TimeProvider time)
 {

@@ -5,9 +5,9 @@ using Kvorum.Server.Doctor;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Detects split clusters and duplicate members by applying <see cref="IdentityRule"/> for as long as the node runs. It
-/// probes the peers that refuse this node, and the addresses of former and configured members, because those would
-/// never connect to this node themselves.
+/// Detects split clusters and duplicate members while the node runs, by applying <see cref="IdentityRule"/>. It probes
+/// peers that refuse this node's connections, and the addresses of former and configured members. Probing is necessary
+/// because nodes there would never connect to this node themselves.
 /// </summary>
 /// <param name="end">Stops the node with a message.</param>
 internal sealed class IdentityMonitor(
@@ -31,10 +31,13 @@ internal sealed class IdentityMonitor(
     private readonly IdentityFindings _texts = new(context.Options, metadata);
     private volatile Finding[] _findings = [];
 
-    /// <summary>The members of the larger cluster for which this node is paused; empty if it is not paused.</summary>
+    /// <summary>
+    /// While this single node has suspended client requests because a larger cluster lists it as a member, the members
+    /// of that cluster; otherwise empty.
+    /// </summary>
     private Contact[] _pausedFor = [];
 
-    /// <summary>The findings of the latest round of probes. Thread-safe.</summary>
+    /// <summary>The problems found by the latest round of identity probes to other nodes. Thread-safe.</summary>
     public IReadOnlyList<Finding> Findings => _findings;
 
     public static string DuplicateText(MemberMetadata metadata, Uri running) =>

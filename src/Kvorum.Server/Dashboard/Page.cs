@@ -9,10 +9,14 @@ internal sealed class Page(Action cutOff)
     private long _waitingBytes;
     private long _takenBytes;
 
-    /// <summary>Whether the page was disconnected because its queue exceeded the limit.</summary>
+    /// <summary>
+    /// Whether the dashboard page was disconnected because its queue of unsent events exceeded the size limit.
+    /// </summary>
     public bool IsCutOff { get; private set; }
 
-    /// <summary>Queues the initial backlog, which does not count toward the limit.</summary>
+    /// <summary>
+    /// Queues the events that a newly opened page receives first. They do not count towards the queue's size limit.
+    /// </summary>
     public void Begin(IEnumerable<byte[]> events)
     {
         lock (_lock)
@@ -45,7 +49,8 @@ internal sealed class Page(Action cutOff)
     }
 
     /// <summary>
-    /// Takes all queued events. The previous batch has been sent by now, so it stops counting toward the limit.
+    /// Removes and returns all queued events. The events that the previous call returned are assumed to have been sent,
+    /// so they stop counting towards the queue's size limit.
     /// </summary>
     public IReadOnlyList<byte[]> Take()
     {

@@ -27,15 +27,17 @@ internal sealed record MemberMetadata(
 
     /// <summary>
     /// The SHA-256, in hexadecimal, of the snapshot from which the cluster was restored. If the restore discarded the
-    /// history, it is followed by '+' and the revision bump. Null if the cluster began empty.
+    /// history, the hash is followed by '+' and the amount by which the revision was raised. Null if the cluster began
+    /// empty.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Snapshot { get; init; }
 
     /// <summary>
-    /// The file's format version, which is raised to the cluster version that the data directory requires. The storage
-    /// layer's identity file enforces that version, but a build of version 1 would report that file as corrupt. Such a
-    /// build reads this file first, and so fails with a clearer error.
+    /// This file's format version, which is raised to the cluster version that the data directory requires. The storage
+    /// layer's identity file already enforces that requirement, but a build that supports only version 1 would report
+    /// the identity file as corrupt. Such a build reads this metadata file first, so this field makes it fail with a
+    /// clearer error.
     /// </summary>
     [JsonPropertyOrder(-1)]
     public int Format { get; init; } = ClusterVersion.Initial;
@@ -51,7 +53,9 @@ internal sealed record MemberMetadata(
     [JsonConverter(typeof(UrlConverter))]
     public Uri? MovedTo { get; init; }
 
-    /// <summary>The known members of the source cluster, if this cluster was created from another's data.</summary>
+    /// <summary>
+    /// If this cluster was created from another cluster's data, the known members of that other cluster.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     [JsonPropertyOrder(2)]
     public IReadOnlyList<ServerMember>? FormerMembers { get; init; }
@@ -116,7 +120,8 @@ internal sealed record MemberMetadata(
     }
 
     /// <param name="members">
-    /// Ordered with the most recent source cluster's members first, because only the first 64 are kept.
+    /// The members of the clusters that this cluster's data came from. List the most recent cluster's members first,
+    /// because only the first 64 are kept.
     /// </param>
     public MemberMetadata WithFormerMembers(IEnumerable<ServerMember> members) =>
         this with { FormerMembers = [.. members.Distinct().Take(FormerMembersMax)] };

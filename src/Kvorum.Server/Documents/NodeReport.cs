@@ -10,7 +10,10 @@ internal sealed record StatusResponse(NodeReport Status, [property: JsonProperty
 /// <summary>The response of <c>GET /v1/nodes</c>.</summary>
 internal sealed record NodesResponse(IReadOnlyList<NodeReport> Nodes);
 
-/// <summary>The member that passed on a node's status, and why the direct request failed.</summary>
+/// <summary>
+/// Describes a node's status that was obtained through another member: which member relayed it, and why asking the node
+/// directly failed.
+/// </summary>
 internal sealed record StatusRelay(string Member, string Problem);
 
 /// <summary>A node's status. Fields that an older node does not send keep their defaults.</summary>
@@ -46,7 +49,10 @@ internal sealed record NodeReport
     public int Pid { get; set; }
     public string Version { get; set; } = "";
 
-    /// <summary>16 hexadecimal digits, like <see cref="ClusterId"/> and <see cref="StateHash"/>.</summary>
+    /// <summary>
+    /// The node's id as 16 hexadecimal digits. <see cref="ClusterId"/> and <see cref="StateHash"/> have the same
+    /// format.
+    /// </summary>
     public string NodeId { get; set; } = "";
     public string ClusterId { get; set; } = "";
     public long Revision { get; set; }
@@ -84,8 +90,8 @@ internal sealed record NodeReport
     public string? NoVoteReason { get; set; }
 
     /// <summary>
-    /// Whether the node has not caught up since it started. It then rejects local reads and backups, and its numbers
-    /// describe an incomplete state.
+    /// Whether the node has yet to catch up with the cluster after starting. Until it does, it rejects serializable
+    /// reads and backups, and the figures in this report describe an incomplete state.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsOutdated { get; set; }
@@ -129,7 +135,10 @@ internal sealed record NodeReport
     [JsonPropertyName("round_trip_ms")]
     public IReadOnlyDictionary<string, long> PeerRoundTripsMs { get; set; } = new Dictionary<string, long>();
 
-    /// <summary>Codes for the ways in which authentication can be bypassed; null while it is off.</summary>
+    /// <summary>
+    /// Warning codes, one for each way in which this node's configuration lets authentication be bypassed; null while
+    /// authentication is off.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? AuthWarnings { get; set; }
 
@@ -172,7 +181,8 @@ internal sealed record NodeReport
     public long StoreBytes => (LiveBytes + HistoryBytes) ?? EngineBytes;
 
     /// <summary>
-    /// The bytes that the node will not free automatically. Writes stop when they reach <see cref="StoreBytesMax"/>.
+    /// The part of the store's size that the node will not free automatically. Writes are refused once this reaches
+    /// <see cref="StoreBytesMax"/>.
     /// </summary>
     public long KeptBytes => StoreBytes - (TrimsHistory ? HistoryBytes : 0);
 
@@ -209,7 +219,8 @@ internal sealed record NodeReport
     }
 
     /// <summary>
-    /// Adds the endpoint and timing, and escapes text from the Redis server, which earlier releases send unescaped.
+    /// Returns a copy of the report with the endpoint and the response timing filled in. Also escapes any text that
+    /// came from the mirror's Redis server, because nodes of earlier releases send that text unescaped.
     /// </summary>
     public NodeReport ReceivedFrom(Uri? endpoint, DateTimeOffset receivedAt, TimeSpan roundTrip) => this with
     {

@@ -46,7 +46,10 @@ internal static class KeyCalls
         return Utf8.GetBytes(key);
     }
 
-    /// <summary>How long a call waits for a leader or a quorum. For a shorter wait, use a cancellation token.</summary>
+    /// <summary>
+    /// Returns how long a call waits for a leader or a quorum. Callers that want a shorter wait must use a cancellation
+    /// token.
+    /// </summary>
     public static TimeSpan TimeoutOf(IKvorum kvorum) => (kvorum as GatedKvorum)?.RequestTimeout ?? DefaultTimeout;
 
     private static async Task<CommandResult> ProposeAsync(IKvorum kvorum, Command command, CancellationToken cancel)

@@ -14,8 +14,8 @@ internal static class ToolHost
         is "GetDocument.Insider" or "dotnet-swagger" or "NSwag.AspNetCore.Launcher";
 
     /// <summary>
-    /// Whether the host uses <c>WebApplicationFactory</c>'s server. It inspects the registrations, because resolving
-    /// the server would create Kestrel too early.
+    /// Whether the host uses <c>WebApplicationFactory</c>'s test server. This inspects the service registrations
+    /// instead of resolving <c>IServer</c>, which would create Kestrel too early.
     /// </summary>
     public static bool IsTest(IServiceCollection services) => services
         .Where(service => service.ServiceType == typeof(IServer) && !service.IsKeyedService)

@@ -48,5 +48,8 @@ public sealed record EtcdSnapshot(
 public sealed record EtcdSnapshotMember(
     ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, bool IsLearner);
 
-/// <summary>The progress of reading a snapshot. Each byte counts twice: to verify it and to load it.</summary>
+/// <summary>
+/// The progress of reading a snapshot. Each byte is counted twice: once when it is verified, and once when it is
+/// loaded.
+/// </summary>
 public readonly record struct EtcdSnapshotProgress(long BytesDone, long BytesTotal);

@@ -9,7 +9,10 @@ using V3 = Kvorum.Protocol.Etcd;
 
 namespace Kvorum.Server.Etcd;
 
-/// <summary>etcd's <c>Range</c> and <c>RangeStream</c>. Rows in key order are sent while they are read.</summary>
+/// <summary>
+/// Implements etcd's <c>Range</c> and <c>RangeStream</c>. If the result is sorted by key, its rows are sent as they are
+/// read.
+/// </summary>
 internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
     : GrpcMethod(service, isStream ? "RangeStream" : "Range")
 {
@@ -44,10 +47,10 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
                 return;
             }
 
-            consistency = Consistency.Local; // Opening the view has already made this node catch up.
+            consistency = Consistency.Local; // Opening the view already ensured the requested consistency.
         }
 
-        // Without a limit, a truncated result is an error, because the caller would mistake it for complete.
+        // If the request set no limit, a truncated result is an error, because the caller would take it to be complete.
         var result = await call.ReadAsync(query, consistency).ConfigureAwait(false);
         EtcdErrors.Check(request.Limit <= 0 && result.HasMore ? CommandStatus.ResponseTooLarge : result.Status);
         var response = EtcdMapping.ToPb(result, node.Header(result.Revision));
@@ -62,7 +65,8 @@ internal sealed class RangeMethod(EtcdNode node, string service, bool isStream)
     };
 
     /// <summary>
-    /// Sends one key straight from the engine. Returns false if the response is large or must wait for memory.
+    /// Sends the response for a single key directly from the engine's view. Returns false without sending if the
+    /// response is large or would have to wait for memory.
     /// </summary>
     private bool TrySend(IEngineView view, ReadOnlySpan<byte> key, HttpContext http, GrpcCall call, FramePipe pipe)
     {

@@ -9,7 +9,9 @@ internal static class WatchStreamLimits
     /// <summary>The maximum number of queued requests. Reading pauses when it is reached.</summary>
     public const int QueuedRequestsMax = 8;
 
-    /// <summary>A request larger than this is handled before the next one is read.</summary>
+    /// <summary>
+    /// A request larger than this many bytes must be handled before the next request is read from the stream.
+    /// </summary>
     public const int QueuedRequestBytesMax = 256;
 
     /// <summary>
@@ -44,7 +46,8 @@ internal static class WatchStreamLimits
     public static readonly TimeSpan FanOutPause = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
-    /// The first delay before retrying a progress request that is blocked by a watcher of a future revision.
+    /// The initial delay before retrying a progress request that cannot be answered yet because one of the stream's
+    /// watchers starts at a future revision.
     /// </summary>
     public static readonly TimeSpan ProgressDelayMin = TimeSpan.FromMilliseconds(10);
 

@@ -5,8 +5,8 @@ using Kvorum.Protocol.Grpc;
 namespace Kvorum.Server.Grpc;
 
 /// <summary>
-/// Copies encoded messages to the web server as gRPC frames. It fills whole buffers, because each call of the writer
-/// takes a lock.
+/// Copies already encoded messages into the HTTP response as gRPC frames. It fills each output buffer completely,
+/// because every call to the response writer takes a lock.
 /// </summary>
 internal sealed class EncodedFrames(List<OutgoingMessage> messages)
 {

@@ -12,7 +12,8 @@ internal sealed class IncarnationHint
     private volatile Formatted? _last;
 
     /// <returns>
-    /// Null unless the node has a leader and may vote, because a new or wiped node may know only its own incarnation.
+    /// The header's value; null unless the node has a leader and may vote. Before that, a new or wiped node may know
+    /// only its own data directory's id, and not those of the other members.
     /// </returns>
     public string? Of(NodeStatus status)
     {

@@ -2,7 +2,7 @@ using Kvorum.Server.Doctor;
 
 namespace Kvorum.Server.Monitoring;
 
-/// <summary>Estimates from samples of a resource's use when it will be exhausted. Not thread-safe.</summary>
+/// <summary>Forecasts when a resource will be exhausted, from samples of its usage. Not thread-safe.</summary>
 /// <remarks>
 /// There are three windows: a minute, an hour and a day. Each is divided into four periods, and the lowest usage in
 /// each period is kept. The growth rate is the smallest rise from one period to the next, so neither a single import
@@ -16,10 +16,10 @@ internal sealed class GrowthTrend
 
     /// <summary>Records a sample of the usage and returns the resulting forecast.</summary>
     /// <param name="second">The sample's time, in seconds of a monotonic clock.</param>
-    /// <param name="remaining">The bytes that remain.</param>
+    /// <param name="remaining">The bytes that are still available.</param>
     /// <returns>
-    /// The earliest forecast that is near enough to warn about; otherwise the forecast of the longest window that shows
-    /// growth; null if none does.
+    /// If any window forecasts exhaustion soon enough to warn about, the earliest such forecast. Otherwise the forecast
+    /// of the longest window that shows growth, or null if no window shows growth.
     /// </returns>
     public Forecast? Add(long second, long used, long remaining)
     {

@@ -4,9 +4,9 @@ namespace Kvorum.Server.Doctor;
 internal static class LeaderFindings
 {
     /// <summary>
-    /// Returns a finding if two nodes lead separate clusters in both samples; otherwise null. A deposed leader, which
-    /// still calls itself leader for an election timeout, is not reported: it has an older term than its successor, and
-    /// the two list each other as members.
+    /// Returns a finding if two nodes are leaders of separate clusters in both status samples; otherwise null. A
+    /// deposed leader still calls itself leader for an election timeout, but is not reported. It is recognized because
+    /// its term is older than its successor's, and the two nodes list each other as members.
     /// </summary>
     /// <param name="before">
     /// An earlier sample of the same nodes. A single sample could show two leaders because leadership moved while it

@@ -25,7 +25,7 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
 
     public bool IsSlow => SlowerThan(SlowSeconds).Count * SlowOneIn > Count;
 
-    /// <summary>Converts the histogram of a node in this process.</summary>
+    /// <summary>Creates the sync times from the histogram of a node that runs in this process.</summary>
     public static SyncTimes Of(DurationHistogram syncs)
     {
         var bounds = DurationHistogram.BoundsMicroseconds;
@@ -72,8 +72,8 @@ internal sealed record SyncTimes(IReadOnlyList<(double Seconds, long Count)> Buc
             : new SyncTimes([.. Buckets.Zip(before.Buckets, (now, then) => (now.Seconds, now.Count - then.Count))]);
 
     /// <summary>
-    /// Rounds a duration up to the next bucket bound. Returns how many syncs took longer than that bound, and the
-    /// bound.
+    /// Returns the number of syncs that took longer than the given duration, after rounding that duration up to a
+    /// bucket's upper bound. Also returns the bound that was used.
     /// </summary>
     public (long Count, double Seconds) SlowerThan(double seconds)
     {

@@ -34,7 +34,8 @@ internal static class ListenAddresses
         new(IsWildcard(url) ? $"{url.Scheme}://{url.Host}:{bound.Port}" : $"{url.Scheme}://{bound}");
 
     /// <summary>
-    /// The first connection middleware. It converts a dual-stack socket's ::ffff:10.0.0.1 back to 10.0.0.1.
+    /// Connection middleware that runs first, and converts the IPv4-mapped addresses of a dual-stack socket
+    /// (::ffff:10.0.0.1) to plain IPv4 (10.0.0.1).
     /// </summary>
     public static ConnectionDelegate Unmap(ConnectionDelegate next) => connection =>
     {
@@ -44,8 +45,8 @@ internal static class ListenAddresses
     };
 
     /// <summary>
-    /// Filters out link-local addresses, unless there are no others. A machine's name resolves to them only locally,
-    /// and they cannot be bound for a second or two after the network comes up.
+    /// Filters out IPv6 link-local addresses, unless there are no others. A host name resolves to such addresses only
+    /// on the host itself, and they cannot be bound for a second or two after the network comes up.
     /// </summary>
     public static IReadOnlyList<IPAddress> Reachable(IEnumerable<IPAddress> addresses)
     {

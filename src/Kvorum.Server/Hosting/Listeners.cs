@@ -15,8 +15,8 @@ namespace Kvorum.Server;
 
 /// <summary>Builds the Kestrel hosts: for clients, for peers, and for clients in this process.</summary>
 /// <remarks>
-/// The hosts are separate because a stopping server must refuse clients first, and keep its peers until leadership is
-/// transferred. Peer connections also have a transport of their own.
+/// The hosts are separate because a server that is shutting down must stop accepting clients first, but keep its peer
+/// connections until it has transferred leadership. Peer connections also use a different transport.
 /// </remarks>
 internal static class Listeners
 {
@@ -129,8 +129,8 @@ internal static class Listeners
         app.Services.GetRequiredService<Bindings>().UrlsOf(among);
 
     /// <summary>
-    /// Starts a host. If another process has taken a port since the initial check, that check is repeated, because its
-    /// error message names the port's owner.
+    /// Starts a web host. If another process has taken one of its ports since they were checked at startup, the port
+    /// check is run again, because the check's error message names the process that owns the port.
     /// </summary>
     public static async Task StartAsync(
         WebApplication app, string option, IReadOnlyList<Uri> urls, CancellationToken cancel)
@@ -180,12 +180,13 @@ internal static class Listeners
         limits.MaxRequestLineSize = Rest.RestLimits.RequestLineBytesMax;
         limits.RequestHeadersTimeout = ServerLimits.RequestHeadersTimeout;
 
-        // Never close idle connections. An infinite timeout would make Kestrel close them at once.
+        // Never close idle connections. Use a very long timeout, because an infinite one would make Kestrel close them
+        // at once.
         limits.KeepAliveTimeout = TimeSpan.FromDays(3650);
         limits.MinRequestBodyDataRate = new(ConnectionLimits.BodyBytesPerSecondMin, ConnectionLimits.RequestBodyGrace);
 
-        // RouteTable sets this rate per HTTP/1.1 request. In HTTP/2, a single slow stream would close the connection
-        // for all the others.
+        // Disable the server-wide minimum response rate, because in HTTP/2 one slow stream would close the connection
+        // for all the other streams. RouteTable sets the minimum rate on each HTTP/1.1 request instead.
         limits.MinResponseDataRate = null;
         budget.Configure(limits.Http2);
     }
@@ -241,8 +242,8 @@ internal static class Listeners
         ];
 
         /// <summary>
-        /// Binds each address once. If several URLs share an address, it serves the first TLS URL and the first
-        /// plaintext URL among them, and detects for each connection which applies.
+        /// Binds each address once. If several URLs share an address, the listener serves the first TLS URL and the
+        /// first plaintext URL among them, and detects whether each connection uses TLS.
         /// </summary>
         public void Listen(
             KestrelServerOptions kestrel, IReadOnlyList<Uri> urls, Action<IConnectionBuilder, Uri> serve,

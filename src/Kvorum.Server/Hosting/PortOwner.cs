@@ -8,7 +8,8 @@ namespace Kvorum.Server;
 public static class PortOwner
 {
     /// <summary>
-    /// The maximum number of sockets and descriptors to examine. Beyond it, the error does not name the owner.
+    /// The maximum number of sockets and file descriptors to examine when looking for the process that owns a port. If
+    /// there are more, the error message does not name that process.
     /// </summary>
     private const int LinesMax = 100_000;
 
@@ -81,7 +82,7 @@ public static class PortOwner
 
     private static bool IsStale(Socket socket, EndPoint address, string path)
     {
-        // The error code that identifies a socket when it is opened as a file: ERROR_CANT_ACCESS_FILE on Windows,
+        // The error code that results from opening a Unix socket as a regular file: ERROR_CANT_ACCESS_FILE on Windows,
         // EOPNOTSUPP on macOS, ENXIO on Linux.
         var isSocket = OperatingSystem.IsWindows() ? unchecked((int)0x8007_0780) : OperatingSystem.IsMacOS() ? 102 : 6;
         try
@@ -123,7 +124,7 @@ public static class PortOwner
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             }
 
-            socket.Bind(endpoint); // Do not call Listen: a child process forked now would hold the port until its exec.
+            socket.Bind(endpoint); // No Listen: a child process forked now would hold the port until it calls exec.
             return null;
         }
         catch (SocketException error)

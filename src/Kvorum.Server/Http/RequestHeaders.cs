@@ -35,8 +35,9 @@ internal static class RequestHeaders
     }
 
     /// <summary>
-    /// Derives a one-command client session from the Idempotency-Key header. Equal keys give the same session, so a
-    /// retry gets the first attempt's result, on any node and after any crash (thesis §6.3).
+    /// Derives a client session from the Idempotency-Key header, for deduplicating this one request. The same header
+    /// value always gives the same session, so a retry gets the first attempt's result, on any node and even after a
+    /// crash (thesis §6.3).
     /// </summary>
     /// <exception cref="ProblemException">The header is repeated, empty, too long, or not visible ASCII.</exception>
     public static SessionStamp? Session(HttpContext http)

@@ -4,7 +4,9 @@ using System.Text.Json.Serialization;
 
 namespace Kvorum.Server;
 
-/// <summary>An id as 16 hexadecimal digits, because most JSON parsers round 64-bit numbers.</summary>
+/// <summary>
+/// Serializes an id as a string of 16 hexadecimal digits, because most JSON parsers lose precision on 64-bit numbers.
+/// </summary>
 internal sealed class HexConverter : JsonConverter<ulong>
 {
     public override ulong Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
@@ -16,7 +18,7 @@ internal sealed class HexConverter : JsonConverter<ulong>
         writer.WriteStringValue(value.ToString("x16", null));
 }
 
-/// <summary>An absolute URL without a trailing slash.</summary>
+/// <summary>Serializes an absolute URL as a string without a trailing slash.</summary>
 internal sealed class UrlConverter : JsonConverter<Uri>
 {
     public override Uri Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

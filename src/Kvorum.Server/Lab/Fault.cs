@@ -13,7 +13,7 @@ internal sealed record Fault
 
     public IReadOnlyList<string> To { get; init; } = [];
 
-    /// <summary>The names of the targets of a node fault; otherwise empty.</summary>
+    /// <summary>The names of the affected nodes, if this fault targets nodes; otherwise empty.</summary>
     public IReadOnlyList<string> Nodes { get; init; } = [];
 
     /// <summary>The sides of a partition. A node that is in no group can reach all nodes.</summary>
@@ -31,8 +31,8 @@ internal sealed record Fault
     public DateTimeOffset? Until { get; init; }
 
     /// <summary>
-    /// Whether the fault has ended. Ended faults are kept for a while, so that a node that missed the end cannot revive
-    /// them.
+    /// Whether the fault has ended. An ended fault is remembered for a while, so that a node that has not heard of its
+    /// end cannot make it active again.
     /// </summary>
     public bool HasEnded { get; init; }
 
@@ -54,7 +54,7 @@ internal sealed record Fault
 
     /// <summary>
     /// Whether both faults have the same kind and target, in which case the newer replaces the older. Any two
-    /// partitions match.
+    /// partitions count as having the same target.
     /// </summary>
     public bool HasTargetOf(Fault other) => Kind == other.Kind && (Kind == FaultKind.Partition
         || (From.SequenceEqual(other.From) && To.SequenceEqual(other.To) && Nodes.SequenceEqual(other.Nodes)));
@@ -78,9 +78,9 @@ internal sealed record Fault
     }
 
     /// <summary>
-    /// Whether the given node adds this fault to its recording. That is true for the nodes involved. An isolation,
-    /// pause or kill is recorded by all nodes, because its target may be unable to: a killed process loses its
-    /// recording.
+    /// Whether the given node should add this fault to its event recording. A fault is normally recorded by the nodes
+    /// that it affects. An isolation, pause or kill is recorded by all nodes, because the affected node may be unable
+    /// to record it. For example, a killed process loses its recording.
     /// </summary>
     public bool Concerns(string node) => Nodes.Contains(node) || From.Contains(node) || To.Contains(node)
         || GroupOf(node) >= 0 || Kind == FaultKind.Isolate || Kind.NeedsOwner;

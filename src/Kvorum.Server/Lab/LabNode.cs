@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server.Lab;
 
 /// <summary>
-/// Stops this node's Raft and reopens it from its data directory, like a process restart, while HTTP stays up.
+/// Simulates a process restart for the fault lab: stops the Raft node and later reopens it from its data directory,
+/// while the HTTP server keeps running.
 /// </summary>
 internal sealed class LabNode : IDisposable
 {
@@ -35,11 +36,14 @@ internal sealed class LabNode : IDisposable
     /// <summary>The reason why reopening the node failed; null if it did not.</summary>
     public string? Problem { get; private set; }
 
-    /// <summary>Fails if the node stops with an error that the lab did not inject.</summary>
+    /// <summary>
+    /// A task that fails if the node stops because of a real error, as opposed to one that the fault lab injected.
+    /// </summary>
     public Task Stopped => _stopped.Task;
 
     /// <summary>
-    /// Stops or reopens the node as the faults require. If reopening fails, it sets <see cref="Problem"/>.
+    /// Stops or reopens the node, depending on whether the currently injected faults allow it to run. If reopening
+    /// fails, sets <see cref="Problem"/>.
     /// </summary>
     public async Task ApplyFaultsAsync()
     {

@@ -83,8 +83,8 @@ internal sealed class LabRequests(FaultLab lab, HttpClient http)
     }
 
     /// <summary>
-    /// Checks that a lab node has responded at the member's URL before proxying to it, because the membership may
-    /// contain any address.
+    /// Checks that the member's URL is known to belong to a node of the fault lab, because it has responded as one.
+    /// This is required before proxying to the URL, since the membership may contain any address.
     /// </summary>
     private async Task RequireNodeAsync(string node)
     {

@@ -37,7 +37,7 @@ internal sealed class SkewedClock(TimeProvider time) : TimeProvider
         }
     }
 
-    /// <summary>Returns the real time; only timestamps are skewed.</summary>
+    /// <summary>Returns the real wall-clock time. Only the monotonic clock (<c>GetTimestamp</c>) is skewed.</summary>
     public override DateTimeOffset GetUtcNow() => time.GetUtcNow();
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>

@@ -4,14 +4,18 @@ using Microsoft.AspNetCore.Connections.Features;
 namespace Kvorum.Server;
 
 /// <summary>
-/// The memory pool of one connection. It counts the blocks that Kestrel holds for its HTTP/2 streams, which include
-/// bodies that no handler has seen yet and unread responses whose handlers have returned.
+/// The memory pool of one connection. It counts the buffers that Kestrel holds for the connection's HTTP/2 streams.
+/// These include request bodies that no handler has read yet, and responses of finished handlers that the client has
+/// not read yet.
 /// </summary>
 /// <param name="changed">Receives each change of <see cref="Bytes"/>; called under Kestrel's locks.</param>
 internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> changed)
     : MemoryPool<byte>, IMemoryPoolFeature
 {
-    /// <summary>Blocks are reported in steps, so that light traffic touches no shared counter.</summary>
+    /// <summary>
+    /// Memory usage is reported in multiples of this many blocks, so that a connection with light traffic never updates
+    /// a shared counter.
+    /// </summary>
     private const int StepBlocks = 4;
 
     /// <summary>How long Kestrel keeps a stream whose response ended before the client finished sending.</summary>
@@ -33,7 +37,7 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
     {
         if (minBufferSize > BlockPools.BlockBytes)
         {
-            return pool.Rent(minBufferSize); // Large blocks are covered by a reservation or by the pool's own limit.
+            return pool.Rent(minBufferSize); // Not counted here: a reservation or the pool's limit covers it.
         }
 
         var block = new Block(this, pool.Rent(minBufferSize));
@@ -42,7 +46,8 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
     }
 
     /// <summary>
-    /// Counts one extra block for a refused stream, which occupies about that much until Kestrel has drained it.
+    /// Temporarily counts one extra block for a refused HTTP/2 stream. Such a stream uses about one block of memory
+    /// until Kestrel has drained it.
     /// </summary>
     public void CountRefusedStream(TimeProvider time)
     {
@@ -50,7 +55,10 @@ internal sealed class ConnectionBuffers(MemoryPool<byte> pool, Action<long> chan
         _ = Task.Delay(StreamDrainTime, time).ContinueWith(_ => Count(-1), TaskScheduler.Default);
     }
 
-    /// <summary>Ends the counting; blocks can still be rented and returned.</summary>
+    /// <summary>
+    /// Stops counting this connection's memory, and reports the counted bytes as released. Blocks can still be rented
+    /// and returned.
+    /// </summary>
     protected override void Dispose(bool disposing) =>
         changed(-BytesOf(Interlocked.Exchange(ref _blocks, long.MinValue / 2)));
 

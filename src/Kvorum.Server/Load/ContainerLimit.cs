@@ -4,10 +4,10 @@ using System.Runtime.InteropServices;
 namespace Kvorum.Server;
 
 /// <summary>
-/// A last defence against growth outside the managed heap, which could make Linux kill the process for exceeding its
-/// container's memory limit. Not thread-safe.
+/// A last defence against memory growth outside the managed heap, which could make Linux kill the process for exceeding
+/// its container's memory limit. Not thread-safe.
 /// </summary>
-/// <param name="measure">Returns the size of the process, and the threshold of high load.</param>
+/// <param name="measure">Returns the process's memory usage, and the runtime's high memory load threshold.</param>
 /// <param name="releaseUnused">Collects garbage, and returns free memory to the system.</param>
 internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure, Action releaseUnused)
 {
@@ -16,7 +16,9 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     /// </summary>
     private long _collectedBytes;
 
-    /// <summary>The bytes that connections held beyond the budget at the last collection.</summary>
+    /// <summary>
+    /// The bytes that connections held in excess of their memory budget at the last garbage collection.
+    /// </summary>
     private long _lentBytes;
 
     public ContainerLimit()
@@ -27,14 +29,16 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
     private delegate int MallocTrim(nuint padBytes);
 
     /// <summary>
-    /// Returns unused memory to the system if the process exceeds the runtime's high-load threshold, 90% of the
-    /// container.
+    /// Collects garbage and returns unused memory to the system, if the process's memory usage exceeds the runtime's
+    /// high memory load threshold (90% of the container's limit).
     /// </summary>
-    /// <param name="lentBytes">The bytes that connections hold beyond the budget.</param>
-    /// <returns>The bytes still to free to reach five sixths of the threshold; 0 if no collection ran.</returns>
+    /// <param name="lentBytes">The bytes that connections hold in excess of their memory budget.</param>
+    /// <returns>
+    /// The bytes that must still be freed to bring usage down to five sixths of the threshold; 0 if no collection ran.
+    /// </returns>
     public long ReclaimMemory(long lentBytes)
     {
-        // The memory of closed connections stays resident until the next collection.
+        // Estimate the memory of connections that have closed. It stays resident until the next garbage collection.
         var closedBytes = Math.Max(0, _lentBytes - lentBytes);
         if (lentBytes == 0 && closedBytes == 0)
         {
@@ -44,8 +48,8 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
         var (bytes, threshold) = measure();
         _collectedBytes = bytes < threshold ? 0 : _collectedBytes;
 
-        // A collection pauses the node. If the last one did not help, repeat it only after the process has grown or
-        // connections have closed.
+        // A garbage collection pauses the node. If the last collection left memory usage above the threshold, collect
+        // again only after the process has grown or connections have closed.
         if (bytes < Math.Max(threshold, _collectedBytes - closedBytes + (threshold / 32)))
         {
             return 0;
@@ -66,7 +70,10 @@ internal sealed class ContainerLimit(Func<(long Bytes, long Threshold)> measure,
         }
     }
 
-    /// <summary>The resident memory without mapped files, which the kernel can drop; 0 if it is unknown.</summary>
+    /// <summary>
+    /// Returns the process's resident memory, excluding file-backed pages because the kernel can evict those; 0 if it
+    /// is unknown.
+    /// </summary>
     private static long AnonymousBytes()
     {
         try

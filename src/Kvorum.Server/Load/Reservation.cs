@@ -1,10 +1,10 @@
 namespace Kvorum.Server;
 
 /// <summary>
-/// The memory of one request's body or response. All sizes are totals, not increments. Thread-safe, because a read
-/// may still run on the node after its request has ended.
+/// The memory reserved for one request's body or response. The sizes passed to its methods are totals, not increments.
+/// Thread-safe, because a read may still be running on the node after its request has ended.
 /// </summary>
-/// <param name="largeUse">The category to charge once the reservation is no longer small.</param>
+/// <param name="largeUse">The budget category to charge once the reservation outgrows <c>MemoryUse.Small</c>.</param>
 /// <param name="waitMax">The longest wait for memory before the request is rejected.</param>
 internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenant tenant, TimeSpan waitMax)
 {
@@ -14,7 +14,7 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
 
     public long Bytes { get; private set; }
 
-    /// <summary>Grows to at least this size if that needs no wait.</summary>
+    /// <summary>Grows the reservation to at least the given size, if the memory is available without waiting.</summary>
     public bool TryGrow(long bytes)
     {
         if (bytes <= MemoryCosts.IncludedBytes)
@@ -31,10 +31,13 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
     }
 
     /// <summary>
-    /// Grows to at least this size. It holds nothing while it waits, so two requests never wait for each other.
+    /// Grows the reservation to at least the given size, waiting for memory if necessary. It releases what it already
+    /// holds before waiting, so that two requests cannot deadlock.
     /// </summary>
     /// <inheritdoc cref="MemoryBudget.ReserveAsync"/>
-    /// <exception cref="ExceedsBudgetException">No wait would help.</exception>
+    /// <exception cref="ExceedsBudgetException">
+    /// The size exceeds the maximum for one reservation, so waiting would not help.
+    /// </exception>
     public async ValueTask GrowAsync(long bytes, long waitingBytes, CancellationToken cancel)
     {
         if (TryGrow(bytes))
@@ -52,14 +55,16 @@ internal sealed class Reservation(MemoryBudget budget, MemoryUse largeUse, Tenan
         Replace(bytes);
     }
 
-    /// <summary>Sets the reservation to this size unconditionally, even beyond the limit.</summary>
+    /// <summary>
+    /// Sets the reservation to the given size without waiting, even if that exceeds the memory budget.
+    /// </summary>
     public void Overdraw(long bytes)
     {
         budget.Overdraw(largeUse, bytes, tenant);
         Replace(bytes);
     }
 
-    /// <summary>Releases what is held above this size.</summary>
+    /// <summary>Shrinks the reservation to at most the given size, and releases the rest.</summary>
     public void Shrink(long bytes)
     {
         lock (_lock)

@@ -72,7 +72,10 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         Buckets(name, durations, []);
     }
 
-    /// <summary>Writes one labelled histogram without a header, so that several can share one.</summary>
+    /// <summary>
+    /// Writes the samples of one labelled histogram without the HELP and TYPE lines, so that several histograms can
+    /// share those lines.
+    /// </summary>
     public void Buckets(
         string name, DurationHistogram durations, params ReadOnlySpan<(string Name, string Value)> labels) =>
         Buckets(name, DurationHistogram.BoundsMicroseconds, durations.Counts, durations.SumMicroseconds, labels);
@@ -95,7 +98,7 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         }
 
         Sample(name + "_sum", sumMicroseconds / MicrosecondsPerSecond, labels);
-        Sample(name + "_count", total, labels); // Use the total of the buckets just read, so that both agree.
+        Sample(name + "_count", total, labels); // Use the total just read, so that _count equals the +Inf bucket.
     }
 
     private void Text(string text)
@@ -104,7 +107,9 @@ internal sealed class PrometheusWriter(IBufferWriter<byte> output)
         output.Advance(Encoding.UTF8.GetBytes(text, span));
     }
 
-    /// <summary>Writes text with backslashes and line feeds escaped, and in a label also quotes.</summary>
+    /// <summary>
+    /// Writes text, escaping backslashes and line feeds. In a label value, double quotes are escaped too.
+    /// </summary>
     private void Escaped(string text, bool isLabel)
     {
         var escaped = text.Replace("\\", "\\\\", StringComparison.Ordinal)

@@ -8,7 +8,9 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
 {
     public MirrorState State { get; } = state;
 
-    /// <summary>Whether the mirror can simply restart, rather than wait for a problem to be fixed.</summary>
+    /// <summary>
+    /// Whether the mirror only needs to restart its session, as opposed to waiting until a problem has been fixed.
+    /// </summary>
     public bool IsRestart { get; init; }
 
     /// <summary>Whether the mirror cannot resume from its revision, so that all keys must be rewritten.</summary>
@@ -41,7 +43,10 @@ internal sealed class MirrorException(MirrorState state, string message) : Excep
         bool Has(string text) => error.Contains(text, StringComparison.Ordinal);
     }
 
-    /// <summary>Throws for the first error response, because EXEC's own error does not give the cause.</summary>
+    /// <summary>
+    /// Throws an exception for the first error among the Redis responses, if any. The first error is used because the
+    /// error returned by EXEC does not say why the transaction failed.
+    /// </summary>
     public static void ThrowIfRejected(IEnumerable<RespValue> responses)
     {
         if (responses.FirstOrDefault(response => response.IsError) is { IsError: true } error)

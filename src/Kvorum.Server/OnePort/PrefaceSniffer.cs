@@ -13,8 +13,9 @@ namespace Kvorum.Server.OnePort;
 /// </summary>
 /// <remarks>
 /// Kestrel selects the protocol only by ALPN, and assumes HTTP/1.1 without TLS. An HTTP/2 client starts with a preface
-/// (RFC 9113 §3.4) that no HTTP/1.1 request matches, and for it this class fakes the ALPN result. A request's TLS
-/// feature is therefore unreliable on this port; check the listener instead.
+/// (RFC 9113 §3.4) that no HTTP/1.1 request matches. When this class sees that preface, it fakes a TLS connection whose
+/// ALPN result is HTTP/2. So on this port a request's TLS feature does not show whether TLS is in use; check the
+/// listener instead.
 /// </remarks>
 internal static class PrefaceSniffer
 {
@@ -84,7 +85,8 @@ internal static class PrefaceSniffer
                 return null;
             }
 
-            // Consume nothing. If undecided, mark all as examined, so that the next read waits for more.
+            // Leave all bytes in the pipe for Kestrel. If the protocol is still undecided, mark them as examined, so
+            // that the next read waits for more data.
             var isUndecided = verdict is null && !read.IsCompleted;
             input.AdvanceTo(read.Buffer.Start, isUndecided ? read.Buffer.End : read.Buffer.Start);
             if (!isUndecided)

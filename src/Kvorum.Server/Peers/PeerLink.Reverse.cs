@@ -5,29 +5,39 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Kvorum.Server;
 
-// Reverse connections, on which the listener sends. They keep a link up while only one end can dial, as when members
-// move to TLS one at a time. The other end goes on dialling, and its own connection replaces the reverse one.
+// Reverse connections. Normally a node sends on the connection that it opened, but on a reverse connection the node
+// that accepted it sends. This keeps a link up while only one of the two nodes can connect to the other, as when
+// members switch to TLS one at a time. The node that cannot connect keeps trying, and once it succeeds, its own
+// connection replaces the reverse one.
 internal sealed partial class PeerLink
 {
-    /// <summary>Released when this node can send to the peer but may have no incoming connection from it.</summary>
+    /// <summary>
+    /// Signalled when this node can send to the peer but may have no incoming connection from it, so that a reverse
+    /// connection may be needed.
+    /// </summary>
     private readonly SemaphoreSlim _mayNeedReverse = new(0);
 
     /// <summary>
-    /// Whether the peer has requested a reverse connection since it last connected, which shows that its port is open.
+    /// Whether the peer has requested a reverse connection since it last connected. Such a request shows that the
+    /// peer's port is open.
     /// </summary>
     private volatile bool _wasAsked;
 
-    /// <summary>Whether a dial has failed since the peer asked for a reverse connection.</summary>
+    /// <summary>
+    /// Whether an attempt to connect to the peer has failed since the peer requested a reverse connection (one that the
+    /// peer opens and this node sends on).
+    /// </summary>
     private volatile bool _cannotDial;
 
     /// <summary>
-    /// Whether to accept a reverse connection. That needs a failed dial, not just a slow one, because switching
-    /// connections loses the frames in flight.
+    /// Whether to accept a reverse connection (one that the peer opens and this node sends on). This node's own attempt
+    /// to connect must have failed, not merely be slow, because switching connections loses the frames in flight.
     /// </summary>
     private bool AcceptsReverse => _cannotDial && _outgoing?.Url is null;
 
     /// <summary>
-    /// Handles a request for a reverse connection. The first one is rejected, and triggers another dial.
+    /// Returns whether to accept the peer's request for a reverse connection. The first request is always rejected, and
+    /// makes this node try again to connect to the peer itself.
     /// </summary>
     public bool TryAcceptReverse()
     {
@@ -40,7 +50,10 @@ internal sealed partial class PeerLink
         return AcceptsReverse;
     }
 
-    /// <summary>Sends on an accepted connection until it breaks or this node's own dial succeeds.</summary>
+    /// <summary>
+    /// Sends this node's messages over a connection that the peer opened. Continues until that connection breaks, or
+    /// until this node succeeds in opening its own connection to the peer.
+    /// </summary>
     public async Task SendReverseAsync(ConnectionContext connection, PeerGate gate)
     {
         var accepted = connection.Features.GetRequiredFeature<PeerConnection>();
@@ -106,7 +119,7 @@ internal sealed partial class PeerLink
         catch (Exception error) when (error is PeerRefusedException or SocketException or IOException
             or OperationCanceledException)
         {
-            return false; // The peer is still dialling, or the ordinary connection fails too and logs why.
+            return false; // Not logged: the peer is still connecting, or the ordinary connection logs the failure.
         }
 
         await using var _ = dialled.Stream.ConfigureAwait(false);

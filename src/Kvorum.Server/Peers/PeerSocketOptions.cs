@@ -29,7 +29,8 @@ internal static class PeerSocketOptions
         SocketTuning.EnableKeepAlive(socket, PeerLimits.KeepAliveSeconds, 1, PeerLimits.KeepAliveProbesMax);
         if (OperatingSystem.IsLinux())
         {
-            // Keep-alive probes stop while data is unacknowledged; this timer covers that case.
+            // TCP sends no keep-alive probes while data is unacknowledged, so also set TCP_USER_TIMEOUT to detect a
+            // dead peer in that case.
             var milliseconds = BitConverter.GetBytes(PeerLimits.UnacknowledgedMillisecondsMax);
             SocketTuning.Try(() => socket.SetRawSocketOption(TcpLevel, LinuxTcpUserTimeout, milliseconds));
         }

@@ -41,8 +41,9 @@ internal static class PeerWire
     public const ushort ResponseVersion = 1;
 
     /// <summary>
-    /// The optional last line of a hello's text. From a listener it offers reverse connections, on which the listener
-    /// sends; from a dialler it requests one.
+    /// The optional last line of a handshake's text. The accepting node sends it to offer reverse connections, on which
+    /// messages flow from the accepting node to the connecting node. The connecting node sends it to request such a
+    /// connection.
     /// </summary>
     public const string ReverseLine = "\nreverse";
 

@@ -14,7 +14,7 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
 
     public long Revision => Running.Revision;
 
-    /// <summary>The timeout of calls that have no parameter for one.</summary>
+    /// <summary>The timeout for calls that do not take a timeout parameter.</summary>
     public TimeSpan RequestTimeout => gate().Timeout;
 
     /// <summary>Logs values that would change in a round trip through JSON; null except in an embedded node.</summary>
@@ -96,8 +96,8 @@ internal sealed class GatedKvorum(Func<RequestGate> gate, bool hasSpans = true) 
         Running.FinalizeUpgradeAsync(timeout, cancel);
 
     /// <summary>
-    /// Proposes a command. While authentication is on, a command without a user runs as the trusted identity, because
-    /// it comes from this process.
+    /// Proposes a command. While authentication is on, a command that names no user runs as
+    /// <c>AuthIdentity.Trusted</c>, because the command comes from code in this process.
     /// </summary>
     private Task<CommandResult> SubmitAsync(Command command, TimeSpan timeout, CancellationToken cancel)
     {

@@ -2,7 +2,9 @@ using Kvorum.Protocol.Grpc;
 
 namespace Kvorum.Server.Grpc;
 
-/// <summary>The counters of every gRPC method. Front ends look theirs up once, not per call. Thread-safe.</summary>
+/// <summary>
+/// The counters of every gRPC method. Each method's handler looks up its counters once, not on every call. Thread-safe.
+/// </summary>
 internal sealed class GrpcCounters
 {
     private readonly Lock _lock = new();
@@ -40,7 +42,8 @@ internal sealed class MethodCounters(string service, string name, string kind)
     private long _bytesSent;
 
     /// <summary>
-    /// The duration buckets' upper bounds. They are etcd's, so that histograms of both systems can be summed.
+    /// The upper bounds of the duration buckets. They are the same as etcd's, so that histograms from Kvorum and etcd
+    /// can be added together.
     /// </summary>
     public static ReadOnlySpan<long> BoundsMicroseconds =>
         [5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000];
@@ -68,7 +71,7 @@ internal sealed class MethodCounters(string service, string name, string kind)
 
     public void CountSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
 
-    /// <param name="call">Null if the call was not admitted.</param>
+    /// <param name="call">The request; null if it was rejected before being admitted.</param>
     public void CountHandled(GrpcStatusCode code, ClientRequest? call)
     {
         var microseconds = (call?.Duration.Ticks ?? 0) / TimeSpan.TicksPerMicrosecond;

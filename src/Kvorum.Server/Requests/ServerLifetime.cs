@@ -36,7 +36,7 @@ internal sealed class ServerLifetime : IDisposable
 
     public void BeginDraining() => _draining.Cancel();
 
-    /// <summary>Ends the streams of a node that will be restarted.</summary>
+    /// <summary>Cancels the open streaming calls, because the node that serves them is about to be restarted.</summary>
     public void EndNodeStreams()
     {
         var ended = _nodeStreams;

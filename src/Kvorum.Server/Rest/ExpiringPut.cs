@@ -38,15 +38,16 @@ internal static class ExpiringPut
         catch (ProblemException e) when (
             grant.Status is CommandStatus.Ok && (session is null || e.Problem == Problem.PreconditionFailed))
         {
-            // Revoking is safe, because no other attempt of this request can have attached the key to the lease.
+            // The put failed, so revoke the unused lease. This is safe because no other attempt of this request can
+            // have attached the key to it.
             await request.ProposeAsync(new LeaseRevoke(lease)).ConfigureAwait(false);
             throw;
         }
     }
 
     /// <summary>
-    /// Chooses the lease id. Within a client session it is deterministic, because a retry with another id would be
-    /// treated as a different request.
+    /// Chooses the lease id. If the request has a client session, the id is deterministic, because a retry that used a
+    /// different lease id would be treated as a different request.
     /// </summary>
     private static long LeaseOf(Put put, SessionStamp? session)
     {

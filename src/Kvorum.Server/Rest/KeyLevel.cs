@@ -11,7 +11,8 @@ namespace Kvorum.Server.Rest;
 internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] delimiter)
 {
     /// <summary>
-    /// The initial number of rows per read. It is small because the rows after the first folder are discarded.
+    /// The initial number of rows to fetch per read. It is small because when a read reaches a folder, the remaining
+    /// rows of that read are discarded.
     /// </summary>
     private const int StepMin = 8;
 
@@ -81,7 +82,10 @@ internal sealed class KeyLevel(ClientRequest request, int prefixBytes, byte[] de
         }
     }
 
-    /// <summary>Returns the key's folder; null if there is no delimiter after the prefix.</summary>
+    /// <summary>
+    /// Returns the key's folder, which is the key up to and including the first delimiter after the prefix; null if
+    /// there is no such delimiter.
+    /// </summary>
     private static byte[]? FolderOf(byte[] key, int prefixBytes, byte[] delimiter)
     {
         var at = key.AsSpan(prefixBytes).IndexOf(delimiter);

@@ -40,7 +40,9 @@ internal sealed class TlsListener(TlsPort port, LiveCredentials credentials, ILo
     private readonly SemaphoreSlim _turns = new(TlsLimits.ComputingMax);
     private int _pending;
 
-    /// <summary>Runs before the port's own handling of a connection.</summary>
+    /// <summary>
+    /// Wraps the port's connection handler, so that the TLS handshake is performed before that handler runs.
+    /// </summary>
     public ConnectionDelegate Use(ConnectionDelegate next) => connection => ServeAsync(connection, next);
 
     private async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)

@@ -12,22 +12,27 @@ internal enum ScalarKind
 /// Describes a numeric or boolean setting of <see cref="ServerOptions"/>: its flag, help text and range. The default is
 /// the property's initial value.
 /// </summary>
-/// <param name="Name">The flag without dashes.</param>
-/// <param name="Min">The lowest value; a duration's range is in milliseconds.</param>
-/// <param name="Get">Reads the property: a duration in ticks, a switch as 0 or 1.</param>
+/// <param name="Name">The flag's name, without the leading dashes.</param>
+/// <param name="Min">The lowest allowed value. For a duration, this and <c>Max</c> are in milliseconds.</param>
+/// <param name="Get">
+/// Reads the property as a number: <c>TimeSpan</c> ticks for a duration, and 0 or 1 for a Boolean.
+/// </param>
 internal sealed record ScalarSetting(
     ScalarKind Kind, string Name, string Summary, long Min, long Max, Func<ServerOptions, long> Get,
     Func<ServerOptions, long, ServerOptions> Set)
 {
-    /// <summary>The property of <see cref="KvorumOptions"/>; null if an embedded node has none.</summary>
+    /// <summary>
+    /// The name of the corresponding <see cref="KvorumOptions"/> property; null if the setting is not available for an
+    /// embedded node.
+    /// </summary>
     public string? Property { get; init; }
 
     /// <summary>The value's placeholder in --help; null for the default of its kind.</summary>
     public string? ValueName { get; init; }
 
     /// <summary>
-    /// Whether only the command line enforces the range, because existing programs may set other values in code. Those
-    /// must still be positive if <see cref="Min"/> is.
+    /// Whether the setting's range is enforced only on the command line, because existing programs may set values
+    /// outside it in code. If <see cref="Min"/> is positive, values set in code must still be positive.
     /// </summary>
     public bool IsLenient { get; init; }
 

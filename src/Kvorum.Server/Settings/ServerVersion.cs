@@ -12,7 +12,9 @@ internal static class ServerVersion
         typeof(ServerVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?
             .InformationalVersion ?? "0.0.0-dev");
 
-    /// <summary>Drops the time and commit of a development build, which are too wide for a table.</summary>
+    /// <summary>
+    /// Removes the build time and commit hash from a development version, so that it fits in a table column.
+    /// </summary>
     public static string Shorten(string version) =>
         version.Split("-dev.") is [var release, _] ? $"{release}-dev" : version.Split('+')[0];
 }

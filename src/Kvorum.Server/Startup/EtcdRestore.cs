@@ -8,13 +8,13 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Starts a node in a directory that etcd's 'snapshot restore' has filled. The node's files go beside member/, which is
-/// only read.
+/// Converts a directory that etcd's 'snapshot restore' has filled, so that a node can start in it. The node's files are
+/// created beside etcd's member/ directory, which is never modified.
 /// </summary>
 /// <remarks>
-/// The etcd-restore file identifies the restore from which the node's files were converted. It is written first and
-/// member.json last, so an interrupted conversion is repeated. A new restore in member/ replaces the node's data, as it
-/// would in etcd.
+/// A marker file named etcd-restore identifies the restore from which the node's files were converted. The marker is
+/// written first and member.json last, so that an interrupted conversion is detected and repeated. A new restore in
+/// member/ replaces the node's data, as it would in etcd.
 /// </remarks>
 internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
 {
@@ -31,7 +31,9 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     /// Converts the directory if it holds an etcd restore that has not been converted yet. Any other directory is left
     /// for <see cref="DataPathCheck"/> to validate.
     /// </summary>
-    /// <returns>The options, with the cluster token and possibly the peer URL taken from the restore.</returns>
+    /// <exception cref="IOException">
+    /// The restored data is damaged, or etcd has run in the directory since the conversion.
+    /// </exception>
     /// <exception cref="IOException">The restore is damaged, or etcd has run since it was converted.</exception>
     public ServerOptions Apply(CancellationToken cancel)
     {
@@ -58,8 +60,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     }
 
     /// <summary>
-    /// Uses the restored peer URL if the configured one is a wildcard. etcd needs no advertised URL after a restore, so
-    /// it may default to the listen URL.
+    /// Uses the peer URL from the restored data if the configured URL has a wildcard host, such as 0.0.0.0. etcd does
+    /// not need an advertised peer URL after a restore, so that setting may be omitted and default to the listen URL.
     /// </summary>
     private static ServerOptions WithRestoredUrl(ServerOptions options, MemberMetadata metadata) =>
         options.InitialCluster is [{ PeerUrl.Host: "0.0.0.0" or "[::]" }]
@@ -93,14 +95,15 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        // The timestamp distinguishes two restores of the same file.
+        // Use the log file's modification time to distinguish two restores of the same snapshot file.
         var written = File.GetLastWriteTimeUtc(Path.Combine(logDirectory, RestoredLog.FileName));
         var former = new FormerFiles(options);
         var ids = $"{log.ClusterId:x16} {log.Node:x16}";
         var marker = Encoding.ASCII.GetString(DirectoryNote.Read(_path, MarkerName) ?? []).Split('\n');
         var isInUse = IsConverted
             ? HoldsNode && marker is [var same, var time, ..] && (same, time) == (ids, Text(written))
-            // Without a marker, the restore is outdated if a Kvorum node has run here since it was written.
+            // If there is no marker file, ignore the restore if a Kvorum node has run in this directory since the
+            // restore was written.
             : DataPathCheck.HoldsNode(_path) && written <= File.GetLastWriteTimeUtc(At("lock"));
         if (isInUse && !former.IsBeingMoved)
         {
@@ -114,8 +117,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         // Hashing reads the entire database, so a corrupt one is rejected before any file is moved.
         var hash = content.HashData();
 
-        // Detect a copied directory: copying changes all timestamps, including our marker's, whereas a restore changes
-        // only etcd's.
+        // Detect a directory that was copied rather than restored again. Copying changes the modification times of all
+        // files, including Kvorum's marker file, whereas a restore changes only those of etcd's files.
         if (HoldsNode && !former.IsBeingMoved && marker is [var formerIds, var formerTime, var formerHash, ..]
             && (formerIds, formerHash) == (ids, hash) && formerTime != Text(File.GetLastWriteTimeUtc(At(MarkerName))))
         {
@@ -123,8 +126,9 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
             return;
         }
 
-        // Clients and tokens detect a restore by its new cluster id. The time of the restore goes into that id only for
-        // a single member, because several members would have different times and so different ids.
+        // A restore gets a new cluster id, which is how clients and token checks detect it. Include the time of the
+        // restore in that id only for a single-member cluster. Several members would each have a different time, and so
+        // would compute different ids.
         var metadata = MetadataOf(log, log.Members.Count == 1 ? $"{hash}@{Text(written)}" : hash);
         if (HoldsNode || former.IsBeingMoved)
         {
@@ -145,8 +149,8 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
     }
 
     /// <summary>
-    /// Builds the node's metadata, keeping etcd's member ids. A single member takes its name and URL from the flags,
-    /// because it is often restored with the defaults.
+    /// Builds the node's metadata, keeping etcd's member ids. In a single-member cluster, the member's name and URL
+    /// come from this node's flags, because such a cluster is often restored with etcd's default name and URL.
     /// </summary>
     private MemberMetadata MetadataOf(RestoredLog log, string origin)
     {
@@ -160,7 +164,7 @@ internal sealed class EtcdRestore(ServerOptions options, ILogger logger)
         {
             Snapshot = origin,
             Created = DateTimeOffset.UtcNow,
-            FormerMembers = [], // etcd's restore has overwritten the old membership.
+            FormerMembers = [], // Unknown: etcd's restore has overwritten the old member list.
         };
     }
 }

@@ -6,18 +6,22 @@ using Microsoft.Extensions.Logging;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Records the starting revision of a node's last restore (docs/formats.md), so that restoring the same or an older
-/// backup can start above it. It is stored beside the data directory, because the next restore replaces that.
+/// Records the revision at which a node's last restore started (docs/formats.md), so that a later restore of the same
+/// or an older backup can start at a higher revision. The record is stored beside the data directory, because the next
+/// restore replaces that directory.
 /// </summary>
 /// <remarks>
-/// A restore writes the record inside the data directory, and the node moves it out once the cluster has a leader. So
-/// the nodes' records stay equal even if a restore was repeated on one node, or its cluster never formed.
+/// A restore first writes the record inside the data directory. The node moves it out only once the restored cluster
+/// has a leader. This keeps the records of all nodes equal, even if a restore was repeated on one node or the restored
+/// cluster never formed.
 /// </remarks>
 internal static class RestoreRecord
 {
     public const string FileName = "restored-revision";
 
-    /// <summary>The largest valid revision, low enough that adding an increase cannot overflow.</summary>
+    /// <summary>
+    /// The largest valid revision. It is low enough that adding a restore's revision bump cannot overflow.
+    /// </summary>
     private const long RevisionMax = long.MaxValue / 2;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
@@ -57,8 +61,8 @@ internal static class RestoreRecord
     }
 
     /// <summary>
-    /// The record's path. It is named after the node rather than the directory, because a restore often uses a new
-    /// directory next to the old one.
+    /// Returns the record's path beside the data directory. The file is named after the node rather than the data
+    /// directory, because a restore often uses a new data directory next to the old one.
     /// </summary>
     private static string PathBeside(ServerOptions options) => Path.Combine(
         Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(options.DataPath)) ?? options.DataPath,

@@ -6,8 +6,8 @@ using Kvorum.Storage;
 namespace Kvorum.Server;
 
 /// <summary>
-/// Implements --wal-dir: the data directory's wal becomes a link to wal/ in that directory. Both directories hold the
-/// same random id, so a node never mistakes another directory or an empty mount point for its log.
+/// Implements --wal-dir by making wal/ in the data directory a link to wal/ in the given directory. Both directories
+/// hold the same random id, so that a node never mistakes another directory or an empty mount point for its log.
 /// </summary>
 internal static class WalDirectory
 {
@@ -19,7 +19,9 @@ internal static class WalDirectory
     private const string LogName = "wal";
 
     /// <summary>Checks that --wal-dir matches the data directory, without changing anything.</summary>
-    /// <exception cref="IOException">The node's log is elsewhere, or the directory holds another one.</exception>
+    /// <exception cref="IOException">
+    /// The node's log is not where --wal-dir says, or that directory holds a different log.
+    /// </exception>
     public static void Check(ServerOptions options)
     {
         var own = Path.Combine(options.DataPath, LogName);
@@ -108,8 +110,8 @@ internal static class WalDirectory
 
             if (!isClaimed)
             {
-                // Write the data directory's id last, so that after a crash in between the next start writes both
-                // again.
+                // Write the id to the data directory last. If the node crashes between the two writes, the next start
+                // then writes both files again.
                 var id = Encoding.ASCII.GetBytes($"{RandomNumberGenerator.GetHexString(32, lowercase: true)}\n");
                 DirectoryNote.Save(path, IdFileName, id);
                 DirectoryNote.Save(options.DataPath, IdFileName, id);

@@ -12,7 +12,7 @@ internal sealed class StatusSources(Func<long?> measureDisk)
     private readonly Func<long?> _measureDisk = measureDisk;
     private long _diskFreeBytes = measureDisk() ?? -1;
 
-    /// <summary>Whether a CA is trusted for both client and peer certificates.</summary>
+    /// <summary>Whether the same CA is trusted for both client and peer certificates.</summary>
     public Func<bool> SharesCaWithPeers { get; init; } = () => false;
 
     public Func<IReadOnlyDictionary<string, long>?> TlsChecks { get; init; } = () => null;
@@ -24,17 +24,18 @@ internal sealed class StatusSources(Func<long?> measureDisk)
 
     public Func<(ulong Peer, PeerTraffic Traffic)[]> PeerTraffic { get; init; } = () => [];
 
-    /// <summary>Null on a node without a mirror.</summary>
+    /// <summary>The source of the Redis mirror's status; null if this node has no mirror.</summary>
     public MirrorStatusPublisher? Mirror { get; init; }
 
-    /// <summary>Returns null on a node without scheduled backups.</summary>
+    /// <summary>Returns the status of scheduled backups; null if this node has none configured.</summary>
     public Func<BackupStatus?> Backup { get; init; } = () => null;
 
-    /// <summary>Returns null on a node without an archive.</summary>
+    /// <summary>Returns the status of continuous archiving; null if this node has no archive configured.</summary>
     public Func<ArchiveStatus?> Archive { get; init; } = () => null;
 
     /// <summary>
-    /// Returns the findings of a split cluster: nodes that belong with this one, but run in another cluster.
+    /// Returns the diagnostics about a split cluster, in which nodes that should be in this node's cluster are running
+    /// in a different one.
     /// </summary>
     public Func<IReadOnlyList<Doctor.Finding>> Splits { get; init; } = () => [];
 

@@ -115,8 +115,8 @@ internal sealed class DependencyGraph
     }
 
     /// <summary>
-    /// Adds the real-time edges. An operation gets edges only from the frontier at its invocation: the operations that
-    /// have returned by then and do not precede another that has. All other real-time edges follow by transitivity.
+    /// Adds the real-time edges, omitting those that follow by transitivity. An operation gets an edge from each
+    /// operation that returned before its invocation, unless a third operation ran entirely between the two.
     /// </summary>
     private static void AddRealtime(ListHistory history, List<Edge> edges)
     {

@@ -1,8 +1,9 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A bipartite matching (Kuhn's algorithm) between revisions that no response accounts for and operations of unknown
-/// outcome that may have created them. It rejects a choice that leaves another revision unmatched.
+/// A bipartite matching (Kuhn's algorithm) between the revisions that no response accounts for, and the operations of
+/// unknown outcome that may have created those revisions. It is used to reject assigning an operation to a revision if
+/// that would leave another revision without an operation.
 /// </summary>
 internal sealed class GapMatching
 {
@@ -20,8 +21,8 @@ internal sealed class GapMatching
     private readonly Dictionary<int, int> _owner = [];
 
     /// <param name="gaps">
-    /// The revisions with no definite writer. A revision is optional, and need not be matched, if an acknowledged
-    /// delete may have created it.
+    /// The revisions for which no operation is known to be the writer. If an acknowledged delete may have created a
+    /// revision, that revision is optional and need not be matched.
     /// </param>
     /// <param name="candidates">Returns the operations that may have created a revision, likeliest first.</param>
     public GapMatching(
@@ -60,8 +61,8 @@ internal sealed class GapMatching
     public int MatchOf(long revision) => _gapOf.TryGetValue(revision, out var gap) ? _match[gap] : -1;
 
     /// <summary>
-    /// Assigns an operation to a revision. Returns false and changes nothing if another revision would be left
-    /// unmatched.
+    /// Assigns an operation to a revision. Returns false and changes nothing if the assignment would leave another
+    /// revision without a matching operation.
     /// </summary>
     public bool TryTake(long revision, int index)
     {

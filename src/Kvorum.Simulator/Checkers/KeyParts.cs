@@ -23,13 +23,14 @@ internal sealed class KeyParts
             return;
         }
 
-        // Within a revision the writer comes first, because the other operations observed its result.
+        // Among operations with the same revision, put the write first, because the others observed its result.
         var sorted = order.Placed.OrderBy(index => order[index].Revision)
             .ThenByDescending(index => order.Changes[index])
             .ToArray();
         for (var i = 0; i < sorted.Length; i++)
         {
-            // Either of two deletes with the same revision may have created it, so ignore their reads.
+            // If two deletes report the same revision, either of them may have created that revision. Their order is
+            // then unknown, so ignore any reads in those operations.
             var isAmbiguous = order.Changes[sorted[i]] == ChangeKind.Maybe
                 && (IsSameDelete(sorted, i, i - 1) || IsSameDelete(sorted, i, i + 1));
             Split(sorted[i], _placed, step => !isAmbiguous || step.Kind == StepKind.Delete);
@@ -51,7 +52,8 @@ internal sealed class KeyParts
     public int EventAt(int key, long revision) => EventAt(_placed[key], revision);
 
     /// <summary>
-    /// Whether applying the operation at this revision contradicts none of the later responses for its keys.
+    /// Whether an operation of unknown outcome could have been applied at this revision without contradicting any later
+    /// response for its keys.
     /// </summary>
     /// <param name="valueOf">Returns a key's value just before the revision.</param>
     public bool GoesUnnoticed(int index, long revision, Func<int, int> valueOf)

@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Finds contradictions between a read and the write that it saw, which hold regardless of operations of unknown
-/// outcome. Values and items are unique, so a value identifies its writer.
+/// Finds contradictions between a read and the write whose value it returned. It reports only contradictions that no
+/// operation of unknown outcome could explain. Values and list items are unique, so each one identifies the operation
+/// that wrote it.
 /// </summary>
 internal sealed class TotalOrderEvidence
 {

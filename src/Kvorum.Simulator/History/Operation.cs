@@ -25,7 +25,8 @@ public enum StepKind
     Write = 1,
 
     /// <summary>
-    /// Removes the key. The observed length is 1 if the key existed; otherwise it is 0, and no revision is consumed.
+    /// Removes the key. The step's observed length is 1 if the key existed. Otherwise it is 0, and the store's revision
+    /// does not advance.
     /// </summary>
     Delete = 2,
 
@@ -53,13 +54,14 @@ public enum StepKind
     TimeToLive = 8,
 
     /// <summary>
-    /// Compacts the history up to a revision. <see cref="Step.Argument"/> is that revision's offset from the newest one
-    /// that the client knows.
+    /// Compacts the history up to a revision. <see cref="Step.Argument"/> gives that revision as an offset from the
+    /// newest revision that the client has seen.
     /// </summary>
     Compact = 9,
 
     /// <summary>
-    /// Reads the key at a revision, which is given as an offset from the newest one that the client knows.
+    /// Reads the key at a given revision. <see cref="Step.Argument"/> gives that revision as an offset from the newest
+    /// revision that the client has seen.
     /// </summary>
     ReadAt = 10,
 }
@@ -85,8 +87,8 @@ public sealed record Step(StepKind Kind, string Key, string? Argument, Observati
     public long TtlSeconds { get; init; }
 
     /// <summary>
-    /// The revision to compact or read at. It is 0 until the client computes it from the offset in
-    /// <see cref="Argument"/>.
+    /// The revision to compact or read at. A planned step has only a relative offset, in <see cref="Argument"/>, so
+    /// this is 0 until the client converts that offset to a revision.
     /// </summary>
     public long Revision { get; init; }
 }

@@ -16,10 +16,12 @@ internal sealed class CommittedList
 
     public Term TermAt(LogIndex index) => _items[(int)index.Value - 1].Term;
 
-    /// <summary>Records an entry when the first node commits it.</summary>
+    /// <summary>Records an entry the first time that any node commits it.</summary>
     public void Add(Term term, ulong chain, Term commitTerm) => _items.Add(new Item(term, chain, commitTerm));
 
-    /// <summary>R4: checks that the prefix which a node commits matches the entries committed earlier.</summary>
+    /// <summary>
+    /// Checks invariant R4: the log prefix that a node commits must match the entries that were committed earlier.
+    /// </summary>
     public string? Compare(int node, LogImage log, LogIndex commit)
     {
         var index = LogIndex.Min(commit, Last);
@@ -39,8 +41,8 @@ internal sealed class CommittedList
     }
 
     /// <summary>
-    /// R3, leader completeness (paper §5.4.3): a leader has every entry that was committed in an earlier term. It may
-    /// lack entries that were committed in its own or a later term.
+    /// Checks invariant R3, leader completeness (paper §5.4.3): a leader has every entry that was committed in an
+    /// earlier term. It may lack entries that were committed in its own or a later term.
     /// </summary>
     public string? CheckLeader(int node, Term term, LogImage log)
     {

@@ -4,7 +4,7 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// K2: a command that changes keys increments the revision, and any other command leaves it unchanged.
+/// Checks invariant K2: a command that changes keys increments the revision, and any other command leaves it unchanged.
 /// </summary>
 internal sealed class RevisionSteps
 {
@@ -12,7 +12,8 @@ internal sealed class RevisionSteps
     public long Newest { get; private set; } = 1;
 
     /// <param name="isRepeated">
-    /// Whether the result is a session's cached response, which has its original revision, or a session error.
+    /// Whether the command was not executed, because the result is either a session's cached response to an earlier
+    /// attempt, which carries that attempt's revision, or a session error.
     /// </param>
     public string? Applied(LogIndex index, Command command, in CommandResult result, bool isRepeated)
     {

@@ -5,8 +5,8 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// S1: in a healthy cluster, a member stays above its storage quota, or keeps its NOSPACE alarm, only because of live
-/// data, never because of history that could be compacted.
+/// Checks invariant S1: in a healthy cluster, a member may stay above its storage quota, or keep its NOSPACE alarm,
+/// only because of live data. History that could be compacted must never be the cause.
 /// </summary>
 internal sealed class SpaceInvariants(CoverageCounters coverage) : WorldObserver
 {

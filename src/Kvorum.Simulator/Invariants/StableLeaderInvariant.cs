@@ -1,7 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// V2: a healthy majority settles on a leader and then holds no more elections, even if other nodes are faulty.
+/// Checks invariant V2: a healthy majority settles on a leader and then holds no more elections, even if other nodes
+/// are faulty.
 /// </summary>
 internal sealed class StableLeaderInvariant
 {
@@ -27,8 +28,8 @@ internal sealed class StableLeaderInvariant
 
     public string? Elected(int node, ulong term, long now, int priority = 0)
     {
-        // Do not count a move of leadership to a member of higher priority. Such a move may come late, once a flapping
-        // member has become stable.
+        // Do not count an election won by a member with a higher priority than the previous leader. Such a handover can
+        // legitimately happen late, when a member with an unreliable connection finally becomes stable.
         var isStepUp = priority > _priority;
         _priority = priority;
         if (now < _settledAt || isStepUp)

@@ -3,7 +3,8 @@ namespace Kvorum.Simulator;
 /// <summary>The kinds of fault that a plan can inject. The values must stay stable for runs to be replayable.</summary>
 public enum FaultKind : byte
 {
-    // Network faults. Fault.Nodes is a group of nodes, and most kinds affect the links between it and the other nodes.
+    // Network faults. Fault.Nodes selects a group of nodes. Most kinds affect the links between that group and the
+    // remaining nodes.
     Partition = 1,
     OneWay = 2,
     Bridge = 3,
@@ -33,8 +34,8 @@ public enum FaultKind : byte
     // running.
     Starve = 35,
 
-    // For Duration, each run of the worker that applies entries takes Amount microseconds. An odd Amount slows all
-    // nodes, as a large delete does.
+    // For Duration, each batch of work by the thread that applies entries takes Amount microseconds. If Amount is odd,
+    // this affects all nodes, as a large delete would.
     SlowApply = 36,
 
     // Disk faults.
@@ -72,18 +73,21 @@ public enum FaultKind : byte
     UpdateMember = 86,
     MoveMember = 87,
 
-    // Upgrades. UpgradeNode upgrades the first node that still runs the old build, starting the search at the node in
-    // Fault.Nodes. With an odd Amount, FinalizeUpgrade also rolls back the node before that one, to race with it.
+    // Upgrades. UpgradeNode upgrades the first node that still runs the old build, searching from the node in
+    // Fault.Nodes. FinalizeUpgrade asks the node in Fault.Nodes to finalize. If Amount is odd, it also rolls the
+    // preceding node back to the old build, so that the rollback races with the finalization.
     UpgradeNode = 100,
     RollBackNode = 101,
     FinalizeUpgrade = 102,
 }
 
 /// <summary>
-/// One planned fault. A plan lists its faults explicitly, so that the shrinker can remove any of them.
+/// One planned fault. A plan lists its faults explicitly, so that the shrinker, which minimizes a failing plan, can
+/// remove any of them.
 /// </summary>
 /// <param name="Number">
-/// Identifies the fault and selects its random numbers. It stays the same when the shrinker removes other faults.
+/// Identifies the fault, and selects the random numbers that the fault uses. It stays the same when the shrinker
+/// removes other faults.
 /// </param>
 /// <param name="At">When the fault begins, in microseconds of virtual time.</param>
 /// <param name="Duration">How long the fault lasts; 0 if it is instantaneous.</param>

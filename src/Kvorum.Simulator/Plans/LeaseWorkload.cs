@@ -3,14 +3,17 @@ using System.Globalization;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Generates lease operations. Clients attach keys to a lease (keys of the main workload, or keys that a few leases
-/// share), renew it regularly or close to expiry, stop renewing it, revoke it, and query it and its keys.
+/// Generates lease operations. Clients attach keys to a lease, renew it regularly or just as it expires, stop renewing
+/// it, revoke it, and query it and its keys. The attached keys either belong to the main workload or are shared by a
+/// few leases.
 /// </summary>
 internal static class LeaseWorkload
 {
     private const int NumberFirst = 1_000_000;
 
-    /// <summary>The number of operation numbers reserved for each lease.</summary>
+    /// <summary>
+    /// The size of the range of operation ids (<c>PlannedOperation.Number</c>) that is reserved for each lease.
+    /// </summary>
     private const int NumbersPerLease = 32;
 
     /// <summary>The number of consecutive leases that share one key, which no other workload writes.</summary>
@@ -119,8 +122,9 @@ internal static class LeaseWorkload
         }
 
         /// <summary>
-        /// Plans renewals that race with the expiry, which the leader proposes one election timeout after the TTL. A
-        /// random offset covers the time that it takes to commit and apply a renewal.
+        /// Plans renewals that race with the lease's expiry. The leader proposes the expiry one election timeout after
+        /// the TTL has elapsed. Each renewal is shifted by a random offset, to allow for the time needed to commit and
+        /// apply it.
         /// </summary>
         private long RenewNearExpiry(long at, int seconds)
         {

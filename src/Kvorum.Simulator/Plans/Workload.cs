@@ -47,7 +47,10 @@ internal static class Workload
         return client == 1 && Rests(settings, at) ? 2 : client;
     }
 
-    /// <summary>Picks one of the register keys that are in use at the given time.</summary>
+    /// <summary>
+    /// Picks one of the register keys (keys that hold a single value, not a list) that the workload uses at the given
+    /// time.
+    /// </summary>
     public static string Register(SimSettings settings, RandomSequence rng, long at) =>
         Register(settings, rng, Turn(settings, (int)((at - Begins) / Gap(settings))));
 
@@ -86,7 +89,8 @@ internal static class Workload
             _ => Several(number, settings, rng, turn),
         };
 
-        // A delete always gets a session stamp, because it writes no unique value by which to find it in the log.
+        // A delete always gets a session id and sequence number. Unlike a write, it has no unique value by which it
+        // could be found in the log.
         return new PlannedOperation(number, client, at, steps, false, hasSession || steps[0].Kind is StepKind.Delete);
     }
 

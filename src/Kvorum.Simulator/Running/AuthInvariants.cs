@@ -4,9 +4,9 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A1: unless it is a retry, a command is refused if and only if the permissions at its log index forbid it.
-/// A2: a restarted node eventually treats its permissions as current, but not before it has applied the permission
-/// changes in its log.
+/// Checks the authorization invariants. A1: a command that is not a retry is refused if and only if the permissions in
+/// force at its log index forbid it. A2: a restarted node eventually trusts its copy of the permissions, but not before
+/// it has applied all the permission changes in its log.
 /// </summary>
 internal sealed class AuthInvariants(SimRoster roster, CoverageCounters coverage) : WorldObserver
 {

@@ -1,8 +1,8 @@
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Prepares a history for the checkers, which understand only reads and writes of keys. Other steps are removed, but
-/// their operations keep their revisions and times.
+/// Prepares a history for the checkers, which understand only reads and writes of keys. Steps of any other kind are
+/// removed from each operation, but the operation itself stays, with its revision and times.
 /// </summary>
 internal static class CheckableHistory
 {

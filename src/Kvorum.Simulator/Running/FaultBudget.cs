@@ -4,15 +4,15 @@ using Kvorum.Raft;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Limits injected data loss to what Raft can tolerate. At most a minority of the voters is damaged at a time. A node
-/// may lose durable data only if an entry of the newest term is committed, and a majority of the voters, not counting
-/// the node, hold all committed entries. That majority must also hold every entry that the node acknowledged, because a
-/// leader may still count the acknowledgement.
+/// Limits injected data loss to what Raft can tolerate. At most a minority of the voters may be damaged at a time. A
+/// node may lose durable data only if an entry of the newest term is committed, and the other voters that hold all
+/// committed entries form a majority. That majority must also hold every entry that the node acknowledged, because a
+/// leader may still count the node's acknowledgement.
 /// </summary>
 /// <remarks>
-/// The rule must be this strict because a node that lost its log tail, or was restored from an old directory, looks
-/// intact. Only the leader can detect the loss, so no implementation is safe if the other nodes can elect a leader that
-/// lacks the entries.
+/// The rule must be this strict because a node that lost the end of its log, or was restored from an old directory,
+/// looks intact. Only the leader can detect the loss. So if the other nodes could elect a leader that lacks the
+/// entries, no implementation would be safe.
 /// </remarks>
 internal sealed class FaultBudget(SimRoster roster) : WorldObserver
 {
@@ -22,7 +22,10 @@ internal sealed class FaultBudget(SimRoster roster) : WorldObserver
     private EntryId _committed;
     private Term _term;
 
-    /// <summary>The maximum number of damaged nodes among the voters and the learners that await promotion.</summary>
+    /// <summary>
+    /// The maximum number of nodes that may have damaged data at once. Both voters and learners that await promotion
+    /// count towards it.
+    /// </summary>
     public int DamagedMax => (roster.Committed.Voters.Length - 1) / 2;
 
     /// <summary>The last entry that any node knows to be committed.</summary>

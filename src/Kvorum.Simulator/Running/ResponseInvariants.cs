@@ -3,8 +3,8 @@ using Kvorum.Kv;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// Checks responses about leases, compactions and past revisions against the log. Every node must respond consistently
-/// with it (K5), and a lease must exist for its acknowledged TTL (L1).
+/// Checks responses about leases, compactions and past revisions against the log. Every node's responses must agree
+/// with the log (invariant K5), and a lease must last for the TTL that was acknowledged to the client (invariant L1).
 /// </summary>
 internal sealed class ResponseInvariants(ChangeLedger changes, LeaseLedger leases, CoverageCounters coverage)
 {

@@ -14,8 +14,8 @@ internal sealed class SimClient
     private const long LongTimeoutMin = 10_000_000;
 
     /// <summary>
-    /// The link delay, in microseconds, from which operations that must succeed get the long timeout. With the short
-    /// one, a single attempt could take longer than its share of the timeout.
+    /// If the link delay is at least this many microseconds, operations that must succeed use the long timeout. The
+    /// timeout is divided among attempts, and with the short timeout a single attempt could take longer than its share.
     /// </summary>
     private const int DistantDelayMin = 20_000;
 
@@ -67,7 +67,9 @@ internal sealed class SimClient
     /// <summary>The first operation that failed although <see cref="MustSucceed"/> was set; null if none did.</summary>
     public Operation? Failed { get; set; }
 
-    /// <summary>Whether newly invoked operations must get a response.</summary>
+    /// <summary>
+    /// Whether operations that start from now on must get a response. If one does not, that is a liveness violation.
+    /// </summary>
     public bool MustSucceed { get; set; }
 
     public void Plan(PlannedOperation operation) => _world.At(operation.At, () => Arrive(operation));
@@ -122,8 +124,8 @@ internal sealed class SimClient
     }
 
     /// <summary>
-    /// The current operation's timeout. An operation that must succeed gets a minimum timeout, because it may depend on
-    /// a slow sync on any node of a bare majority.
+    /// The current operation's timeout. For an operation that must succeed, the timeout is raised to a minimum. If only
+    /// a bare majority is up, the operation needs every one of those nodes, and any of them may have a slow disk sync.
     /// </summary>
     private long OperationTimeout => !_mustSucceed
         ? _settings.RequestTimeout
@@ -299,8 +301,8 @@ internal sealed class SimClient
             case CommandStatus.SpaceExceeded when _settings.QuotaBytes > 0:
             case CommandStatus.PermissionDenied or CommandStatus.UserEmpty when HasIdentity:
 
-            // Below cluster version 3 a node omits the user from a command. Two attempts with the same sequence number
-            // may therefore differ, which the server reports as SequenceReused.
+            // Below cluster version 3, a node removes the user from a command. Two attempts with the same sequence
+            // number may therefore reach the log as different commands, which the server reports as SequenceReused.
             case CommandStatus.SequenceReused
                 when HasIdentity && (failover.MayBeApplied || !ClientCommands.IsWrite(operation)):
                 var outcome = failover.MayBeApplied ? OperationOutcome.Unknown : OperationOutcome.NoEffect;

@@ -5,8 +5,9 @@ using Kvorum.Node;
 namespace Kvorum.Simulator;
 
 /// <summary>
-/// A client that watches one key or a prefix. Its connection breaks repeatedly, and it resumes on a random node. It
-/// checks the events it receives against the committed changes (W1 to W9).
+/// A simulated client that watches one key or a prefix. Its connection breaks repeatedly, and it then resumes the watch
+/// on a random node. It compares the events it receives with the committed changes, to check the watch invariants W1 to
+/// W9.
 /// </summary>
 internal sealed class SimWatcher
 {
@@ -284,7 +285,8 @@ internal sealed class SimWatcher
     }
 
     /// <summary>
-    /// Checks that a response splits no revision (W4), and that its progress revision skips no event (W5).
+    /// Checks that a response contains either all or none of a revision's events (invariant W4), and that it does not
+    /// report progress beyond an undelivered event (invariant W5).
     /// </summary>
     private void Follow(long last, long progress)
     {

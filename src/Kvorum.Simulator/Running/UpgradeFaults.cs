@@ -28,7 +28,10 @@ internal sealed class UpgradeFaults(SimWorld world, SimNode[] nodes, FaultDriver
         }
     }
 
-    /// <summary>Upgrades all remaining old builds once finalization has begun, as an operator would.</summary>
+    /// <summary>
+    /// If finalization of the upgrade has begun, upgrades every node that still runs the old build, as an operator
+    /// would.
+    /// </summary>
     public void Heal()
     {
         if (Array.Exists(nodes, node => node.IsFenced))

@@ -1,16 +1,17 @@
 namespace Kvorum.Storage;
 
 /// <summary>
-/// Provides the POSIX semantics of <see cref="IDisk"/> on Windows, where an open file cannot be replaced, and a deleted
-/// one may keep its name until it is closed. An open file can be renamed, so it is moved aside first.
+/// Provides the POSIX semantics of <see cref="IDisk"/> on Windows. There, an open file cannot be replaced, and a
+/// deleted file may keep its name until it is closed. An open file can be renamed, however, so this class moves a file
+/// aside before replacing or deleting it.
 /// </summary>
 internal sealed class WindowsNames(IDisk disk) : IDisk
 {
     private const string Deleted = ".kvorum-deleted";
 
     /// <summary>
-    /// The suffix of a file that is about to replace an open one. The replacement is committed once the old file is
-    /// gone.
+    /// The name suffix of a new file that is about to replace an open file. The replacement counts as committed as soon
+    /// as the old file is gone.
     /// </summary>
     private const string Next = ".kvorum-next";
 
@@ -125,7 +126,7 @@ internal sealed class WindowsNames(IDisk disk) : IDisk
         }
         catch (IOException e) when (DiskErrors.IsFull(e))
         {
-            disk.Delete(path); // Deletion must work on a full disk, since it frees space.
+            disk.Delete(path); // Renaming failed on a full disk, so delete directly to free space.
             return;
         }
         catch (FileNotFoundException)

@@ -7,7 +7,10 @@ public sealed class BlockCodec : IDisposable
 {
     private const int Level = 1;
 
-    /// <summary>After an incompressible block, compression is skipped for this many times the block's size.</summary>
+    /// <summary>
+    /// After a block turns out to be incompressible, the following data is stored without trying to compress it. The
+    /// amount of such data is this many times the block's size.
+    /// </summary>
     private const int SkipFactor = 15;
 
     private Compressor? _compressor;

@@ -46,13 +46,15 @@ internal sealed class SnapshotReception
     public ulong LengthOf(SnapshotDescriptor snapshot) => snapshot == _snapshot ? _length : 0;
 
     /// <summary>
-    /// Whether the incoming snapshot holds engine files; false until enough of its header has arrived.
+    /// Whether the incoming snapshot consists of the storage engine's database files. Returns false until enough of the
+    /// snapshot's header has arrived.
     /// </summary>
     public bool HoldsFiles(SnapshotDescriptor snapshot) =>
         snapshot == _snapshot && _length >= (ulong)_start.Length && SnapshotFormat.FormatOf(_start) is BodyFormat.Files;
 
     /// <summary>
-    /// Appends the part of the data that continues the stored bytes. Duplicates and data after a gap are ignored.
+    /// Appends those bytes of a chunk that directly follow the bytes already stored. Duplicate bytes, and chunks that
+    /// would leave a gap, are ignored.
     /// </summary>
     /// <returns>The offset of the first byte that is not stored yet.</returns>
     public ulong Add(SnapshotDescriptor snapshot, ulong offset, ReadOnlySpan<byte> data)
@@ -96,7 +98,10 @@ internal sealed class SnapshotReception
         return true;
     }
 
-    /// <summary>Abandons the transfer if a snapshot up to <paramref name="index"/> makes it unnecessary.</summary>
+    /// <summary>
+    /// Abandons the transfer if the incoming snapshot ends at or before <paramref name="index"/>, which an existing
+    /// snapshot already covers.
+    /// </summary>
     public void DropIfCovered(LogIndex index)
     {
         if (_snapshot is { } snapshot && snapshot.LastIncluded.Index <= index)

@@ -36,13 +36,14 @@ internal sealed class WalIndex
     }
 
     /// <summary>
-    /// The lowest segment that holds an entry still needed; <paramref name="otherwise"/> when none does.
+    /// Returns the lowest sequence number of a segment that still holds a needed entry, or <paramref name="otherwise"/>
+    /// if that is lower or there is no such segment.
     /// </summary>
     public ulong LowestSegment(ulong otherwise)
     {
         lock (_gate)
         {
-            // A later index is never in an earlier segment, so only each group's first record matters.
+            // Within a group, segment numbers never decrease as the index grows, so only the first record matters.
             foreach (var records in _groups.Values)
             {
                 if (records.Items.Count > 0)
@@ -57,8 +58,8 @@ internal sealed class WalIndex
 
     /// <summary>
     /// Returns consecutive records, starting with the one that holds <paramref name="from"/>, until they total at least
-    /// <paramref name="bytesMax"/> bytes. Each record's segment is leased to keep its file open, and the caller must
-    /// return it.
+    /// <paramref name="bytesMax"/> bytes. For each record, a reference to its segment is taken (<c>Segment.Lease</c>)
+    /// to keep the file open. The caller must release those references.
     /// </summary>
     public List<WalLocation> Lease(GroupId group, LogIndex from, int bytesMax)
     {

@@ -58,7 +58,8 @@ internal sealed class ProxiedConnection(Socket dialler, Func<ulong, TestLink?> l
             await using var __ = to.ConfigureAwait(false);
             await to.WriteAsync(handshake, stop).ConfigureAwait(false);
 
-            // Copy the reverse direction without faults, because the accepting node sends only its handshake response.
+            // Copy data from the accepting node back to the connecting node without injecting faults, because that data
+            // is only the handshake response.
             var responses = to.CopyToAsync(from, stop);
             var messages = ForwardAsync(input, to, link, stop);
             await Task.WhenAny(responses, messages).ConfigureAwait(false);
